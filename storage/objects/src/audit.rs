@@ -41,7 +41,8 @@ pub async fn compare(
     segments: &[(StoredSegment, Expected)],
 ) -> Outcome<Audit> {
     let Loader { layout, backend, .. } = loader;
-    let mut audit = Audit { objects_count: listing.len(), bytes: listing.values().sum(), ..Audit::default() };
+    let bytes = listing.values().copied().fold(0, u64::saturating_add);
+    let mut audit = Audit { objects_count: listing.len(), bytes, ..Audit::default() };
     let suffixes = layout.suffixes();
     for (segment, expected) in segments {
         for &suffix in &suffixes {

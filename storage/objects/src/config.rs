@@ -6,11 +6,12 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use metadata::config::Props;
 use metadata::config::settings::Settings;
 use metadata::config::static_config::StaticConfig;
 use object_store::path::Path;
 
-use crate::backend::{Folder, Target, Timeouts, clients, s3};
+use crate::backend::{Folder, Target, Timeouts, azure, google, s3};
 use crate::layout::{Aiven, Compression, CustomField, Layout, PREFIX_LEN_MAX};
 use crate::options::Options;
 use crate::rsa::KeyRing;
@@ -67,6 +68,14 @@ impl Limits {
 impl Config {
     /// `None` if tiered storage is off, or the node is no broker.
     pub fn read(config: &StaticConfig) -> Result<Option<Self>, String> {
+        let variables = std::env::vars_os();
+        let utf8 =
+            variables.filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+        Self::read_in(config, &utf8.collect())
+    }
+
+    /// Like [`Self::read`], with the variables that choose the credentials and the proxy.
+    pub fn read_in(config: &StaticConfig, environment: &Props) -> Result<Option<Self>, String> {
         let settings = config.settings();
         if !config.node.is_broker || !settings.read::<bool>("remote.log.storage.system.enable") {
             return Ok(None);
@@ -75,7 +84,7 @@ impl Config {
         let options = Options::new(config.originals(), &prefix);
         let built_in = format!("built in are {AIVEN_CLASS} and {LOCAL_CLASS}");
         let place = match settings.text(CLASS_KEY).as_deref() {
-            Some(AIVEN_CLASS) => Some(aiven(&options)?),
+            Some(AIVEN_CLASS) => Some(aiven(&options, environment)?),
             Some(LOCAL_CLASS) => Some(local(&options, &config.node.log_dirs)?),
             Some(NO_OP_CLASS) => None,
             Some(class) => return Err(format!("{CLASS_KEY}: {class} cannot be loaded; {built_in}")),
@@ -120,7 +129,7 @@ fn local(options: &Options<'_>, log_dirs: &[String]) -> Result<Place, String> {
     Ok(place)
 }
 
-fn aiven(options: &Options<'_>) -> Result<Place, String> {
+fn aiven(options: &Options<'_>, environment: &Props) -> Result<Place, String> {
     if options.text("segment.format").is_some_and(|format| !format.eq_ignore_ascii_case("kafka")) {
         return Err(options.error("segment.format", "only kafka is supported"));
     }
@@ -133,9 +142,9 @@ fn aiven(options: &Options<'_>) -> Result<Place, String> {
     let masked_prefix = is_masked.then(|| layout.prefix.clone());
     let class = storage.required("backend.class")?;
     let target = match class.strip_prefix("io.aiven.kafka.tieredstorage.storage.") {
-        Some("s3.S3Storage") => Target::Bucket(s3::client(&storage, &s3::environment())?),
-        Some("gcs.GcsStorage") => Target::Bucket(clients::google(&storage)?),
-        Some("azure.AzureBlobStorage") => Target::Bucket(clients::azure(&storage)?),
+        Some("s3.S3Storage") => Target::Bucket(s3::client(&storage, environment)?),
+        Some("gcs.GcsStorage") => Target::Bucket(google::client(&storage, environment)?),
+        Some("azure.AzureBlobStorage") => Target::Bucket(azure::client(&storage, environment)?),
         Some("filesystem.FileSystemStorage") => {
             Target::Folder(Folder::existing(storage.required("root")?.into()))
         }

@@ -3,7 +3,11 @@
 
 use std::ops::RangeInclusive;
 
+use hyper::Uri;
 use metadata::config::Props;
+use url::Url;
+
+const URL_LEN_MAX: usize = 2 << 10;
 
 #[derive(Clone)]
 pub struct Options<'a> {
@@ -51,6 +55,10 @@ impl<'a> Options<'a> {
         }
     }
 
+    pub fn url(&self, key: &str) -> Result<Option<String>, String> {
+        self.text(key).map(parse_url).transpose().map_err(|cause| self.error(key, cause))
+    }
+
     pub fn list(&self, key: &str) -> impl Iterator<Item = &'a str> + use<'a> {
         self.text(key).unwrap_or_default().split(',').map(str::trim).filter(|item| !item.is_empty())
     }
@@ -67,6 +75,19 @@ impl<'a> Options<'a> {
             Ok(number) if range.contains(&number) => Ok(Some(number)),
             _ => Err(self.error(key, format_args!("must be a number from {min} to {max}"))),
         }
+    }
+}
+
+/// Accepts an HTTP or HTTPS URL without user or query, and removes a slash at its end.
+pub fn parse_url(text: &str) -> Result<String, &'static str> {
+    let is_valid = |uri: Uri| {
+        matches!(uri.scheme_str(), Some("http" | "https"))
+            && uri.path().split('/').all(is_name)
+            && Url::parse(text).is_ok()
+    };
+    match text.len() <= URL_LEN_MAX && !text.contains(['@', '?', '#']) && text.parse().is_ok_and(is_valid) {
+        true => Ok(text.trim_end_matches('/').to_owned()),
+        false => Err("must be a URL such as https://host:port"),
     }
 }
 

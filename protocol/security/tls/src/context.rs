@@ -171,6 +171,12 @@ impl Context {
         connection.map(|it| Session::new(it.into())).map_err(|error| error.to_string())
     }
 
+    /// The client's side for an asynchronous library that runs rustls itself.
+    #[must_use]
+    pub fn client_config(&self) -> Arc<ClientConfig> {
+        Arc::clone(&self.client)
+    }
+
     /// Starts the client side of a connection without host name verification.
     pub(crate) fn connect_to_any_host(&self) -> Result<Session, String> {
         let mut config = ClientConfig::clone(&self.client);

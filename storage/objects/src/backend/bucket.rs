@@ -1,14 +1,22 @@
 //! One attempt of each request to a bucket, through `object_store`, and what its errors mean.
 
+use std::fmt::Display;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
+use hyper::StatusCode;
 use object_store::multipart::{MultipartStore, PartId};
 use object_store::path::Path;
-use object_store::{Attribute, Attributes, Error, GetOptions, ObjectStore, ObjectStoreExt, PutPayload};
+use object_store::{
+    Attribute, Attributes, Error, GetOptions, ObjectStore, ObjectStoreExt, PutPayload, RetryConfig,
+};
+use storage::store::StoreError;
 
+use super::renewal::{CredentialsError, Renewal};
+use super::response::{RequestError, VALUE_LEN_MAX, innermost};
 use super::{Extent, not_found, too_short};
 use crate::audit::Listing;
 use crate::buffer::Buffer;
@@ -16,8 +24,9 @@ use crate::failure::{Failure, Outcome};
 use crate::slices::yield_between;
 
 const LIST_PAGE_TIMEOUT: Duration = Duration::from_secs(60);
-/// The multipart upload id goes into URLs, and `object_store` panics on a URL above 64 KiB.
-const UPLOAD_ID_LEN_MAX: usize = 8 << 10;
+/// Only these prove that an object or an upload is gone. An ingress without a route returns 404 too, and so
+/// does a wrong bucket name.
+const MISSING_CODES: [&str; 3] = ["NoSuchKey", "NoSuchUpload", "BlobNotFound"];
 
 trait Client: ObjectStore + MultipartStore {}
 
@@ -33,18 +42,32 @@ pub struct Bucket {
     /// True for Azure, where deletions are sent as batch requests and `object_store` drops the error codes of
     /// the subrequests.
     deletes_in_batches: bool,
+    /// The host, and its proxy, for error messages.
+    peer: String,
+    /// `None` if the credentials need no issuer.
+    renewal: Option<Arc<Renewal>>,
 }
 
 impl Bucket {
-    pub(super) fn new(client: impl ObjectStore + MultipartStore, storage_class: Option<&str>) -> Self {
-        let attributes = storage_class.map(|class| (Attribute::StorageClass, class.to_owned()));
+    pub(super) fn new(
+        client: impl ObjectStore + MultipartStore,
+        peer: String,
+        renewal: Option<Arc<Renewal>>,
+    ) -> Self {
         Self {
             client: Box::new(client),
             checksum_client: None,
             needs_checksums: AtomicBool::new(false),
-            attributes: attributes.into_iter().collect(),
+            attributes: Attributes::new(),
             deletes_in_batches: false,
+            peer,
+            renewal,
         }
+    }
+
+    pub(super) fn with_storage_class(self, class: Option<&str>) -> Self {
+        let attribute = class.map(|class| (Attribute::StorageClass, class.to_owned()));
+        Self { attributes: attribute.into_iter().collect(), ..self }
     }
 
     pub(super) fn with_checksum_client(self, client: impl ObjectStore + MultipartStore) -> Self {
@@ -58,16 +81,16 @@ impl Bucket {
     pub(super) async fn get(&self, key: &Path, extent: &Extent) -> Outcome<Buffer> {
         let range = if let Extent::Range(range) = extent { Some(range.clone()) } else { None };
         let response = self.client.get_opts(key, GetOptions::new().with_range(range)).await;
-        let response = response.map_err(|error| failure(key, &error))?;
+        let response = response.map_err(|error| self.failure(key, &error))?;
         let range = extent.within(key, response.meta.size)?;
-        let wrong_length = || Failure::unavailable("the response does not have the requested length");
+        let wrong_length = || self.unavailable("the response does not have the requested length");
         if response.range != range {
             return Err(wrong_length());
         }
         let (mut buffer, mut filled) = (Buffer::new((range.end - range.start) as usize), 0);
         let mut body = response.into_stream();
         while let Some(piece) = body.next().await {
-            let piece = piece.map_err(|error| failure(key, &error))?;
+            let piece = piece.map_err(|error| self.failure(key, &error))?;
             buffer.get_mut(filled..filled + piece.len()).ok_or_else(wrong_length)?.copy_from_slice(&piece);
             yield_between(filled, filled + piece.len());
             filled += piece.len();
@@ -76,7 +99,13 @@ impl Bucket {
     }
 
     pub(super) async fn size(&self, key: &Path) -> Outcome<u64> {
-        self.client.head(key).await.map(|meta| meta.size).map_err(|error| failure(key, &error))
+        match self.client.head(key).await {
+            // A response to HEAD has no body with an error code.
+            Err(error) if request_error(&error).is_some_and(|it| it.has_status(StatusCode::NOT_FOUND)) => {
+                Err(self.confirm_missing(key).await)
+            }
+            meta => meta.map(|meta| meta.size).map_err(|error| self.failure(key, &error)),
+        }
     }
 
     pub(super) async fn put(&self, key: &Path, pieces: &[Bytes]) -> Outcome<()> {
@@ -93,9 +122,9 @@ impl Bucket {
         let upload =
             self.uploader(has_checksum).create_multipart_opts(key, self.attributes.clone().into()).await;
         let upload = upload.map_err(|error| self.on_upload_error(key, has_checksum, &error))?;
-        (upload.len() <= UPLOAD_ID_LEN_MAX)
+        (upload.len() <= VALUE_LEN_MAX)
             .then(|| format!("{}{upload}", u8::from(has_checksum)))
-            .ok_or_else(|| Failure::unavailable("the upload id is too long"))
+            .ok_or_else(|| self.unavailable("the upload id is too long"))
     }
 
     pub(super) async fn put_part(
@@ -114,21 +143,20 @@ impl Bucket {
         let parts = tags.iter().map(|tag| PartId { content_id: tag.clone() }).collect();
         let (has_checksum, id) = split_upload(upload);
         let completed = self.uploader(has_checksum).complete_multipart(key, &id, parts).await;
-        completed.map(drop).map_err(|error| failure(key, &error))
+        completed.map(drop).map_err(|error| self.failure(key, &error))
     }
 
     pub(super) async fn abort_upload(&self, key: &Path, upload: &str) -> Outcome<()> {
-        self.client.abort_multipart(key, &split_upload(upload).1).await.map_err(|error| failure(key, &error))
+        self.client
+            .abort_multipart(key, &split_upload(upload).1)
+            .await
+            .map_err(|error| self.failure(key, &error))
     }
 
     pub(super) async fn delete(&self, key: &Path) -> Outcome<()> {
         match self.client.delete(key).await {
-            // Read the object to distinguish a missing blob from a missing container.
-            Err(Error::NotFound { .. }) if self.deletes_in_batches => {
-                self.get(key, &Extent::Range(0..1)).await?;
-                Err(Failure::unavailable("the deletion did not find an object that exists"))
-            }
-            deleted => deleted.map_err(|error| failure(key, &error)),
+            Err(Error::NotFound { .. }) if self.deletes_in_batches => Err(self.confirm_missing(key).await),
+            deleted => deleted.map_err(|error| self.failure(key, &error)),
         }
     }
 
@@ -136,11 +164,30 @@ impl Bucket {
         let (mut objects, mut listing) = (self.client.list(Some(below)), Listing::new());
         loop {
             let next = tokio::time::timeout(LIST_PAGE_TIMEOUT, objects.next()).await;
-            let Some(object) = next.map_err(|_| Failure::unavailable("no response"))? else {
+            let Some(object) = next.map_err(|_| self.timed_out(LIST_PAGE_TIMEOUT))? else {
                 return Ok(listing);
             };
-            let object = object.map_err(|error| Failure::unavailable(cause(&error)))?;
+            let object = object.map_err(|error| self.describe(&error))?;
             listing.insert(object.location.into(), object.size);
+        }
+    }
+
+    /// The failure of a request that has no response after `limit`.
+    pub(super) fn timed_out(&self, limit: Duration) -> Failure {
+        let step = self.renewal.as_ref().and_then(|renewal| renewal.pending_step()).unwrap_or(&self.peer);
+        Failure::unavailable(format_args!("{step}: no response within {} ms", limit.as_millis()))
+    }
+
+    /// Returns once why the credentials were not renewed, while the previous ones are still valid.
+    pub(super) fn take_renewal_error(&self) -> Option<String> {
+        self.renewal.as_ref()?.take_error()
+    }
+
+    /// Reads an object after a 404 without an error code, to learn whether the object is what is missing.
+    async fn confirm_missing(&self, key: &Path) -> Failure {
+        match self.get(key, &Extent::Range(0..1)).await {
+            Err(failure) if failure.error != StoreError::Corrupt => failure,
+            _ => self.unavailable("404 Not Found for an object that exists"),
         }
     }
 
@@ -152,12 +199,37 @@ impl Bucket {
     /// this upload had it, and add it otherwise.
     fn on_upload_error(&self, key: &Path, has_checksum: bool, error: &Error) -> Failure {
         const CODES: [&str; 4] = ["InvalidRequest", "InvalidArgument", "MissingContentMD5", "NotImplemented"];
-        let failure = failure(key, error);
-        if CODES.iter().any(|code| failure.cause.contains(code)) {
+        if request_error(error).is_some_and(|error| error.has_code(&CODES)) {
             self.needs_checksums.store(!has_checksum, Ordering::Relaxed);
         }
-        failure
+        self.failure(key, error)
     }
+
+    fn failure(&self, key: &Path, error: &Error) -> Failure {
+        match request_error(error) {
+            Some(it) if it.has_status(StatusCode::NOT_FOUND) && it.has_code(&MISSING_CODES) => not_found(key),
+            Some(it) if it.has_status(StatusCode::RANGE_NOT_SATISFIABLE) => too_short(key),
+            _ => self.describe(error),
+        }
+    }
+
+    /// An unavailable store, with the host and the step that failed.
+    fn describe(&self, error: &Error) -> Failure {
+        match innermost(error).downcast_ref::<CredentialsError>() {
+            Some(error) => Failure::unavailable(error),
+            None => self.unavailable(RequestError::during("reading the response", error)),
+        }
+    }
+
+    fn unavailable(&self, cause: impl Display) -> Failure {
+        Failure::unavailable(format_args!("{}: {cause}", self.peer))
+    }
+}
+
+/// Disables the retries of `object_store`. The backend retries instead, so that it can count and log every
+/// attempt.
+pub(super) fn no_retries() -> RetryConfig {
+    RetryConfig { max_retries: 0, ..RetryConfig::default() }
 }
 
 /// Whether the upload has checksums, and the store's id for it.
@@ -169,29 +241,6 @@ fn payload(pieces: &[Bytes]) -> PutPayload {
     pieces.iter().filter(|piece| !piece.is_empty()).cloned().collect()
 }
 
-fn failure(key: &Path, error: &Error) -> Failure {
-    let cause = cause(error);
-    match error {
-        // A wrong bucket name must not look like lost objects, or like a deletion that succeeded.
-        Error::NotFound { .. }
-            if !["NoSuchBucket", "ContainerNotFound"].iter().any(|it| cause.contains(it)) =>
-        {
-            not_found(key)
-        }
-        _ if cause.contains("416 Range Not Satisfiable") => too_short(key),
-        _ => Failure::unavailable(cause),
-    }
-}
-
-/// The innermost cause of an error. The outer errors contain the URL, which may include a signature.
-pub(super) fn cause(error: &Error) -> String {
-    let mut innermost: &dyn std::error::Error = error;
-    while let Some(source) = innermost.source() {
-        innermost = source;
-    }
-    let text = innermost.to_string();
-    format!(
-        "{:.300}",
-        text.trim_start_matches("Server returned non-2xx status code: ").trim_end_matches(": ")
-    )
+fn request_error(error: &Error) -> Option<&RequestError> {
+    innermost(error).downcast_ref()
 }

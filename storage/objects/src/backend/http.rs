@@ -1,84 +1,128 @@
-//! The HTTP client under `object_store`: HTTP/1.1 with pooled connections, trusting the system's roots.
-//!
-//! Invariant: only the status and the error code of an error response are passed on, because stores echo key
-//! ids, session tokens and signatures in the rest.
+//! The HTTP client of a store and of the issuer of its credentials: HTTP/1.1 with pooled connections. It
+//! verifies certificates as every other client of a node does.
 
-use std::sync::Arc;
+use std::fmt;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
 use http_body_util::{BodyExt, Limited};
-use hyper::Method;
-use hyper::header::{HeaderMap, HeaderValue, USER_AGENT};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper::body::Incoming;
+use hyper::header::HeaderValue;
+use hyper::{Method, Response};
+use hyper_rustls::HttpsConnector;
 use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector as TcpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use md5::{Digest, Md5};
+use metadata::config::Props;
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse,
     HttpResponseBody, HttpService,
 };
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use rustls::{ClientConfig, DigitallySignedStruct, SignatureScheme};
+use tls::proxy::{Proxies, Rules};
 
+use super::connector::Connector;
+use super::response::{Document, RequestError, check_headers};
 use crate::slices::slices;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// S3 closes a connection after 20 idle seconds.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
-const ERROR_BODY_BYTES_MAX: usize = 64 << 10;
+/// The limit of an error response, and of a response with credentials.
+const TEXT_BYTES_MAX: usize = 64 << 10;
 /// The buffer size of each connection. It does not count towards the cache's capacity.
 const SOCKET_BUFFER_BYTES: usize = 128 << 10;
 
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Http {
-    client: Client<HttpsConnector<TcpConnector>, HttpRequestBody>,
+    client: Client<HttpsConnector<Connector>, HttpRequestBody>,
+    connector: Connector,
+    tls: Arc<ClientConfig>,
     /// Whether uploads get `Content-MD5`, which `object_store` cannot send. The header is added after
     /// signing; S3 requires a signature only of `Host` and `x-amz-*`.
     sends_md5: bool,
 }
 
 impl Http {
-    pub fn new(checks_certificates: bool) -> Result<Self, String> {
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let algorithms = provider.signature_verification_algorithms;
-        let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-        let builder = builder.map_err(|error| error.to_string())?;
-        let builder = if checks_certificates {
-            let mut roots = RootCertStore::empty();
-            // If the JVM trust store fails to load, no CA is trusted. The node logs a warning about that at
-            // startup.
-            roots.add_parsable_certificates(
-                tls::jvm::Options::of_process().default_trusted().unwrap_or_default(),
-            );
-            builder.with_root_certificates(roots)
-        } else {
-            builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate(algorithms)))
-        };
-        let mut tcp = TcpConnector::new();
-        tcp.enforce_http(false);
-        tcp.set_nodelay(true);
-        tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
-        let tls = HttpsConnectorBuilder::new().with_tls_config(builder.with_no_client_auth());
-        let mut client = Client::builder(TokioExecutor::new());
-        client
-            .pool_timer(TokioTimer::new())
-            .pool_idle_timeout(IDLE_TIMEOUT)
-            .http1_max_buf_size(SOCKET_BUFFER_BYTES);
-        Ok(Self {
-            client: client.build(tls.https_or_http().enable_http1().wrap_connector(tcp)),
-            sends_md5: false,
-        })
+    /// `rules` choose the proxy from the JVM options and variables in `environment`.
+    pub fn new(rules: Rules, environment: &Props, checks_certificates: bool) -> Result<Self, String> {
+        // As in a JVM, the trust store is read once. If that fails, each handshake fails with the reason.
+        static TLS: LazyLock<Result<Arc<ClientConfig>, String>> =
+            LazyLock::new(|| Ok(tls::Context::load(&tls::Settings::of_client(&|_| None)?)?.client_config()));
+        let mut tls = TLS.clone()?;
+        if !checks_certificates {
+            let schemes = tls.crypto_provider().signature_verification_algorithms.supported_schemes();
+            Arc::make_mut(&mut tls).dangerous().set_certificate_verifier(Arc::new(AnyCertificate(schemes)));
+        }
+        let proxies = Arc::new(Proxies::new(environment.clone()));
+        Ok(Self::with_connector(Connector { proxies, rules }, tls))
+    }
+
+    pub fn without_proxy(&self) -> Self {
+        Self::with_connector(
+            Connector { rules: Rules::Direct, ..self.connector.clone() },
+            Arc::clone(&self.tls),
+        )
     }
 
     pub fn with_md5(self, sends_md5: bool) -> Self {
         Self { sends_md5, ..self }
+    }
+
+    /// The host and port of `url` for an error message, with its proxy.
+    pub fn peer(&self, url: &str) -> String {
+        self.connector.peer(url)
+    }
+
+    /// Returns the body of a short, successful response.
+    pub async fn fetch_text(&self, request: HttpRequest) -> Result<String, RequestError> {
+        let body = collect(self.send(request).await?.into_body(), TEXT_BYTES_MAX).await?;
+        Ok(String::from_utf8_lossy(&body).into_owned())
+    }
+
+    fn with_connector(connector: Connector, tls: Arc<ClientConfig>) -> Self {
+        let client = Client::builder(TokioExecutor::new())
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(IDLE_TIMEOUT)
+            .http1_max_buf_size(SOCKET_BUFFER_BYTES)
+            .build(HttpsConnector::from((connector.clone(), Arc::clone(&tls))));
+        Self { client, connector, tls, sends_md5: false }
+    }
+
+    /// A status other than 2xx is an error.
+    async fn send(&self, mut request: HttpRequest) -> Result<Response<Incoming>, RequestError> {
+        let headers = self.connector.headers(request.uri());
+        request.headers_mut().extend(headers);
+        let response = self.client.request(request).await.map_err(|error| {
+            // The connector names its own steps.
+            RequestError::during(
+                if error.is_connect() { "TLS handshake" } else { "sending the request" },
+                &error,
+            )
+        })?;
+        if response.status().is_success() {
+            return Ok(response);
+        }
+        let (head, body) = response.into_parts();
+        let body = collect(body, TEXT_BYTES_MAX).await.unwrap_or_default();
+        Err(RequestError::rejected(head.status, &head.headers, &body))
+    }
+
+    async fn send_to_store(&self, request: HttpRequest) -> Result<HttpResponse, RequestError> {
+        let document = Document::of_request(request.method(), request.uri());
+        let (head, body) = self.send(request).await?.into_parts();
+        check_headers(&head.headers)?;
+        let body = match document {
+            Some(document) => document.check(head.status, collect(body, document.len_max()).await?)?.into(),
+            None => HttpResponseBody::new(body.map_err(|it| HttpError::new(HttpErrorKind::Interrupted, it))),
+        };
+        Ok(HttpResponse::from_parts(head, body))
     }
 }
 
@@ -91,27 +135,25 @@ impl HttpConnector for Http {
 #[async_trait]
 impl HttpService for Http {
     async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let agent = HeaderValue::from_static(concat!("corelog/", env!("CARGO_PKG_VERSION")));
-        request.headers_mut().entry(USER_AGENT).or_insert(agent);
         if self.sends_md5 && request.method() == Method::PUT {
             let digest = content_md5(request.body().clone()).await?;
             request.headers_mut().insert("content-md5", digest);
         }
-        let response = self
-            .client
-            .request(request)
-            .await
-            .map_err(|error| HttpError::new(HttpErrorKind::Request, error))?;
-        let (head, body) = response.into_parts();
-        let body = if head.status.is_success() {
-            HttpResponseBody::new(body.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error)))
-        } else {
-            let text = Limited::new(body, ERROR_BODY_BYTES_MAX).collect().await.map(|body| body.to_bytes());
-            let text = text.unwrap_or_default();
-            error_code(&head.headers, &String::from_utf8_lossy(&text)).unwrap_or_default().to_owned().into()
-        };
-        Ok(HttpResponse::from_parts(head, body))
+        self.send_to_store(request).await.map_err(|error| HttpError::new(HttpErrorKind::Request, error))
     }
+}
+
+impl fmt::Debug for Http {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("Http")
+    }
+}
+
+async fn collect(body: Incoming, len_max: usize) -> Result<Bytes, RequestError> {
+    let collected = Limited::new(body, len_max).collect().await;
+    collected
+        .map(|body| body.to_bytes())
+        .map_err(|error| RequestError::during("reading the response", &*error))
 }
 
 async fn content_md5(mut body: HttpRequestBody) -> Result<HeaderValue, HttpError> {
@@ -124,19 +166,9 @@ async fn content_md5(mut body: HttpRequestBody) -> Result<HeaderValue, HttpError
     Ok(HeaderValue::try_from(STANDARD.encode(digest.finalize())).expect("base64 is valid in a header"))
 }
 
-/// Extracts the error code, which S3, Google and Azure all put into the XML element `Code`. Azure also sends
-/// it in a header, which is present even in a response to HEAD.
-fn error_code<'a>(headers: &'a HeaderMap, body: &'a str) -> Option<&'a str> {
-    let code = match headers.get("x-ms-error-code") {
-        Some(code) => code.to_str().ok()?,
-        None => body.split_once("<Code>")?.1.split_once("</Code>")?.0,
-    };
-    (code.len() <= 64 && code.bytes().all(|byte| byte.is_ascii_alphanumeric())).then_some(code)
-}
-
-/// For `aws.certificate.check.enabled=false`.
+/// For `aws.certificate.check.enabled=false`. The signature of an unchecked certificate would prove nothing.
 #[derive(Debug)]
-struct AnyCertificate(WebPkiSupportedAlgorithms);
+struct AnyCertificate(Vec<SignatureScheme>);
 
 impl ServerCertVerifier for AnyCertificate {
     fn verify_server_cert(
@@ -152,23 +184,23 @@ impl ServerCertVerifier for AnyCertificate {
 
     fn verify_tls12_signature(
         &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(message, certificate, signature, &self.0)
+        Ok(HandshakeSignatureValid::assertion())
     }
 
     fn verify_tls13_signature(
         &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(message, certificate, signature, &self.0)
+        Ok(HandshakeSignatureValid::assertion())
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_schemes()
+        self.0.clone()
     }
 }

@@ -4,11 +4,16 @@
 //! Knows nothing of segments. A store that denies access is retried like one that is down, since credentials
 //! are rotated.
 
+pub mod azure;
 mod bucket;
-pub mod clients;
+mod connector;
 mod credentials;
 mod folder;
+pub mod google;
 mod http;
+mod issuer;
+mod renewal;
+mod response;
 pub mod s3;
 
 use std::ops::Range;
@@ -302,8 +307,13 @@ impl Backend {
         }
         add(&metrics.requests, 1);
         add(&metrics.time_us, began.elapsed().as_micros() as u64);
+        let bucket = if let Target::Bucket(bucket) = &self.target { Some(bucket) } else { None };
+        if let Some(error) = bucket.and_then(Bucket::take_renewal_error) {
+            let message = "failed to renew the remote store's credentials; using the previous ones";
+            self.monitor.log(Level::Warn, message, vec![("error", error)]);
+        }
         let failure = match outcome {
-            Err(_) => Failure::unavailable(format_args!("no response within {} ms", limit.as_millis())),
+            Err(_) => bucket.map_or_else(|| Failure::unavailable("no response"), |it| it.timed_out(limit)),
             Ok(Err(failure)) if failure.error == StoreError::Unavailable => failure,
             Ok(outcome) => {
                 if is_failing.swap(false, Ordering::Relaxed) {

@@ -8,22 +8,31 @@ use std::sync::Arc;
 
 use metadata::config::Props;
 use object_store::StaticCredentialProvider;
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
+use object_store::aws::{AmazonS3Builder, AwsCredential, AwsCredentialProvider, Checksum};
+use tls::proxy::Rules;
 use url::Url;
 
-use super::bucket::Bucket;
-use super::clients::{endpoint, no_retries};
+use super::bucket::{Bucket, no_retries};
 use super::credentials::{self, CredentialsFile};
 use super::http::Http;
+use super::issuer::Issuer;
+use super::renewal::Renewal;
 use crate::options::Options;
 
 const CLASS: &str = "credentials.provider.class";
 
-/// A credentials provider of Amazon's SDK, and its environment variables without `AWS_`.
+enum Identity {
+    Anonymous,
+    Keys(AwsCredentialProvider),
+    Issued(Issuer),
+}
+
+/// A credentials provider of Amazon's SDK, and the environment variables that it needs, without `AWS_`.
 struct Provider {
     class: &'static str,
     required: &'static [&'static str],
-    optional: &'static [&'static str],
+    /// Reads the variables. The second argument is the bucket's region.
+    identity: fn(&Options<'_>, &str) -> Result<Identity, String>,
 }
 
 /// In the order of the AWS SDK's default credentials provider chain.
@@ -31,66 +40,73 @@ const PROVIDERS: [Provider; 5] = [
     Provider {
         class: "EnvironmentVariableCredentialsProvider",
         required: &["ACCESS_KEY_ID", "SECRET_ACCESS_KEY"],
-        optional: &["SESSION_TOKEN"],
+        identity: environment_keys,
     },
     Provider {
         class: "WebIdentityTokenFileCredentialsProvider",
         required: &["WEB_IDENTITY_TOKEN_FILE", "ROLE_ARN"],
-        optional: &["ROLE_SESSION_NAME", "ENDPOINT_URL_STS"],
+        identity: web_identity,
     },
     Provider {
         class: "ContainerCredentialsProvider",
         required: &["CONTAINER_CREDENTIALS_RELATIVE_URI"],
-        optional: &[],
+        identity: task_role,
     },
     Provider {
         class: "ContainerCredentialsProvider",
         required: &["CONTAINER_CREDENTIALS_FULL_URI", "CONTAINER_AUTHORIZATION_TOKEN_FILE"],
-        optional: &[],
+        identity: pod_identity,
     },
-    Provider { class: "InstanceProfileCredentialsProvider", required: &[], optional: &[] },
+    Provider { class: "InstanceProfileCredentialsProvider", required: &[], identity: instance_profile },
 ];
-
-/// The variables of this process that are valid UTF-8.
-pub fn environment() -> Props {
-    std::env::vars_os()
-        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
-        .collect()
-}
 
 pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, String> {
     let (s3, aws) = (storage.under("s3."), storage.under("aws."));
-    let http = Http::new(aws.flag("certificate.check.enabled")? != Some(false))?
+    let variables = Options::new(environment, "AWS_");
+    let http = Http::new(Rules::Aws, environment, aws.flag("certificate.check.enabled")? != Some(false))?
         .with_md5(s3.flag("legacy.md5.plugin.enabled")? == Some(true));
-    let plain = builder(&s3, &aws, &Options::new(environment, "AWS_"))?.with_http_connector(http);
+    let (plain, endpoint) = builder(&s3, &variables)?;
+    let (peer, mut renewal) = (http.peer(&endpoint), None);
+    let plain = match identity(&aws, &variables, s3.name("region")?)? {
+        Identity::Anonymous => plain.with_skip_signature(true),
+        Identity::Keys(keys) => plain.with_credentials(keys),
+        Identity::Issued(issuer) => {
+            plain.with_credentials(renewal.insert(Renewal::new(issuer, &http)).provider(|grant| {
+                AwsCredential {
+                    key_id: grant.key_id.clone(),
+                    secret_key: grant.secret_key.clone(),
+                    token: grant.token.clone(),
+                }
+            }))
+        }
+    };
+    let plain = plain.with_http_connector(http);
     let build = |builder: AmazonS3Builder| builder.build().map_err(|error| s3.error("*", error));
     // SHA-256 is used as the checksum, because request signing computes it anyway.
     let with_checksums = build(plain.clone().with_checksum_algorithm(Checksum::SHA256))?;
-    let storage_class = s3.token("storage.class")?;
-    Ok(match aws.flag("checksum.check.enabled")? {
-        Some(true) => Bucket::new(with_checksums, storage_class),
-        _ => Bucket::new(build(plain)?, storage_class).with_checksum_client(with_checksums),
-    })
+    let bucket = match aws.flag("checksum.check.enabled")? {
+        Some(true) => Bucket::new(with_checksums, peer, renewal),
+        _ => Bucket::new(build(plain)?, peer, renewal).with_checksum_client(with_checksums),
+    };
+    Ok(bucket.with_storage_class(s3.token("storage.class")?))
 }
 
-fn builder(s3: &Options<'_>, aws: &Options<'_>, variables: &Options<'_>) -> Result<AmazonS3Builder, String> {
+/// Also returns the endpoint.
+fn builder(s3: &Options<'_>, variables: &Options<'_>) -> Result<(AmazonS3Builder, String), String> {
     let (bucket, region) = (s3.name("bucket.name")?, s3.name("region")?);
     let (endpoint, is_bucket_in_host) = bucket_endpoint(s3, variables)?;
-    let builder = with_credentials(aws, variables)?;
-    let sts = builder.get_config_value(&AmazonS3ConfigKey::StsEndpoint);
-    let sts = sts.unwrap_or_else(|| format!("https://sts.{region}.{}", domain(region)));
-    Ok(builder
-        .with_config(AmazonS3ConfigKey::StsEndpoint, sts)
+    let builder = AmazonS3Builder::new()
         .with_bucket_name(bucket)
         .with_region(region)
         // Enable S3 Express only with the zonal endpoint, because `object_store` creates its sessions at that
         // host regardless of the configured endpoint.
         .with_s3_express(express_endpoint(bucket, region).is_some_and(|zonal| zonal == endpoint))
-        .with_endpoint(endpoint)
+        .with_endpoint(&endpoint)
         .with_virtual_hosted_style_request(is_bucket_in_host)
         // Not every S3-compatible store has DeleteObjects.
         .with_disable_bulk_delete(true)
-        .with_retry(no_retries()))
+        .with_retry(no_retries());
+    Ok((builder, endpoint))
 }
 
 const DOMAIN: &str = "amazonaws.com";
@@ -118,8 +134,7 @@ fn express_endpoint(bucket: &str, region: &str) -> Option<String> {
 fn bucket_endpoint(s3: &Options<'_>, variables: &Options<'_>) -> Result<(String, bool), String> {
     let (bucket, region) = (s3.name("bucket.name")?, s3.name("region")?);
     let sources = [(s3, "endpoint.url"), (variables, "ENDPOINT_URL_S3"), (variables, "ENDPOINT_URL")];
-    let named =
-        sources.into_iter().find_map(|(options, key)| endpoint(options, key).transpose()).transpose()?;
+    let named = sources.into_iter().find_map(|(options, key)| options.url(key).transpose()).transpose()?;
     let url = match (named, express_endpoint(bucket, region)) {
         (Some(named), _) => named,
         (None, Some(zonal)) if domain(region) == DOMAIN => return Ok((zonal, true)),
@@ -138,24 +153,19 @@ fn bucket_endpoint(s3: &Options<'_>, variables: &Options<'_>) -> Result<(String,
     Ok((if is_hosted { hosted } else { url }, is_hosted))
 }
 
-fn with_credentials(aws: &Options<'_>, variables: &Options<'_>) -> Result<AmazonS3Builder, String> {
-    let builder = AmazonS3Builder::new();
+fn identity(aws: &Options<'_>, variables: &Options<'_>, region: &str) -> Result<Identity, String> {
     match (credentials::keys(aws)?, aws.text("credentials.file"), aws.text(CLASS)) {
-        (Some(keys), None, None) => {
-            Ok(builder.with_credentials(Arc::new(StaticCredentialProvider::new(keys))))
-        }
+        (Some(keys), None, None) => Ok(Identity::Keys(Arc::new(StaticCredentialProvider::new(keys)))),
         (None, Some(path), None) => {
             let file = CredentialsFile::open(path, credentials::read_keys);
-            Ok(builder
-                .with_credentials(Arc::new(file.map_err(|cause| aws.error("credentials.file", cause))?)))
+            Ok(Identity::Keys(Arc::new(file.map_err(|cause| aws.error("credentials.file", cause))?)))
         }
         (None, None, class) => {
             match class.map(|it| it.trim_start_matches("software.amazon.awssdk.auth.credentials.")) {
-                Some("AnonymousCredentialsProvider") => Ok(builder.with_skip_signature(true)),
+                Some("AnonymousCredentialsProvider") => Ok(Identity::Anonymous),
                 class => {
-                    let provider =
-                        provider(aws, class.filter(|it| *it != "DefaultCredentialsProvider"), variables)?;
-                    provider.configure(builder, variables)
+                    let class = class.filter(|it| *it != "DefaultCredentialsProvider");
+                    (provider(aws, class, variables)?.identity)(variables, region)
                 }
             }
         }
@@ -215,27 +225,43 @@ impl Provider {
             "unset it, or choose an identity with rsm.config.storage.aws.credentials.file or .provider.class";
         Err(variables.error(name, format_args!("{cause}; {advice}")))
     }
+}
 
-    fn configure(
-        &self,
-        mut builder: AmazonS3Builder,
-        variables: &Options<'_>,
-    ) -> Result<AmazonS3Builder, String> {
-        for &name in self.required.iter().chain(self.optional) {
-            let value = match name {
-                "ENDPOINT_URL_STS" | "CONTAINER_CREDENTIALS_FULL_URI" => endpoint(variables, name)?,
-                "ACCESS_KEY_ID" | "SESSION_TOKEN" | "CONTAINER_CREDENTIALS_RELATIVE_URI" => {
-                    variables.token(name)?.map(str::to_owned)
-                }
-                _ => variables.text(name).map(str::to_owned),
-            };
-            if let Some(value) = value {
-                let key = format!("aws_{}", name.to_ascii_lowercase()).parse::<AmazonS3ConfigKey>();
-                builder = builder.with_config(key.map_err(|error| variables.error(name, error))?, value);
-            }
-        }
-        Ok(builder)
-    }
+fn environment_keys(variables: &Options<'_>, _: &str) -> Result<Identity, String> {
+    Ok(Identity::Keys(Arc::new(StaticCredentialProvider::new(AwsCredential {
+        key_id: variables.token("ACCESS_KEY_ID")?.unwrap_or_default().to_owned(),
+        secret_key: variables.required("SECRET_ACCESS_KEY")?.to_owned(),
+        token: variables.token("SESSION_TOKEN")?.map(str::to_owned),
+    }))))
+}
+
+fn web_identity(variables: &Options<'_>, region: &str) -> Result<Identity, String> {
+    let url = variables.url("ENDPOINT_URL_STS")?;
+    Ok(Identity::Issued(Issuer::Sts {
+        url: url.unwrap_or_else(|| format!("https://sts.{region}.{}", domain(region))),
+        role: variables.required("ROLE_ARN")?.to_owned(),
+        session: variables.text("ROLE_SESSION_NAME").unwrap_or("WebIdentitySession").to_owned(),
+        token_file: variables.required("WEB_IDENTITY_TOKEN_FILE")?.to_owned(),
+    }))
+}
+
+fn task_role(variables: &Options<'_>, _: &str) -> Result<Identity, String> {
+    const NAME: &str = "CONTAINER_CREDENTIALS_RELATIVE_URI";
+    let path = variables.token(NAME)?.filter(|path| path.starts_with('/'));
+    let path = path.ok_or_else(|| variables.error(NAME, "must start with a slash"))?;
+    Ok(Identity::Issued(Issuer::Container { url: format!("http://169.254.170.2{path}"), token_file: None }))
+}
+
+fn pod_identity(variables: &Options<'_>, _: &str) -> Result<Identity, String> {
+    Ok(Identity::Issued(Issuer::Container {
+        url: variables.url("CONTAINER_CREDENTIALS_FULL_URI")?.unwrap_or_default(),
+        token_file: variables.text("CONTAINER_AUTHORIZATION_TOKEN_FILE").map(str::to_owned),
+    }))
+}
+
+fn instance_profile(variables: &Options<'_>, _: &str) -> Result<Identity, String> {
+    let url = variables.url("EC2_METADATA_SERVICE_ENDPOINT")?;
+    Ok(Identity::Issued(Issuer::Ec2 { url: url.unwrap_or_else(|| "http://169.254.169.254".to_owned()) }))
 }
 
 #[cfg(test)]
@@ -271,18 +297,14 @@ mod tests {
 
     #[test]
     fn hosts_follow_the_aws_partition_and_the_kind_of_bucket() {
-        use AmazonS3ConfigKey::{Endpoint, S3Express, StsEndpoint};
+        use object_store::aws::AmazonS3ConfigKey::{Endpoint, S3Express};
         const EXPRESS: &str = "bucket.name=b--use1-az4--x-s3";
         let value = |settings: &str, key| {
-            let all = props(&format!(
-                "bucket.name=b region=r AWS_WEB_IDENTITY_TOKEN_FILE=f AWS_ROLE_ARN=a {settings}"
-            ));
-            let keys = Options::new(&all, "");
-            builder(&keys, &keys, &Options::new(&all, "AWS_")).map(|it| it.get_config_value(&key).unwrap())
+            let all = props(&format!("bucket.name=b region=r {settings}"));
+            let built = builder(&Options::new(&all, ""), &Options::new(&all, "AWS_"));
+            built.map(|(builder, _)| builder.get_config_value(&key).unwrap())
         };
         for (settings, key, expected) in [
-            ("region=cn-north-1", StsEndpoint, "https://sts.cn-north-1.amazonaws.com.cn"),
-            ("region=cn-north-1 AWS_ENDPOINT_URL_STS=https://own", StsEndpoint, "https://own"),
             ("region=eusc-de-east-1", Endpoint, "https://b.s3.eusc-de-east-1.amazonaws.eu"),
             (EXPRESS, Endpoint, "https://b--use1-az4--x-s3.s3express-use1-az4.r.amazonaws.com"),
             (EXPRESS, S3Express, "true"),
@@ -296,26 +318,27 @@ mod tests {
     #[test]
     fn named_credentials_provider_uses_no_other_identity() {
         const KEYS: &str = "AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=secret AWS_SESSION_TOKEN=token";
-        const WEB: &str = "AWS_WEB_IDENTITY_TOKEN_FILE=f AWS_ROLE_ARN=role AWS_ROLE_SESSION_NAME=s AWS_ENDPOINT_URL_STS=http://sts";
+        const WEB: &str = "AWS_WEB_IDENTITY_TOKEN_FILE=f AWS_ROLE_ARN=role";
+        const STS: &str = "https://sts.cn-north-1.amazonaws.com.cn";
         const POD: &str =
             "AWS_CONTAINER_CREDENTIALS_FULL_URI=http://agent/v1 AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE=f";
         let identity = |class: &str, variables: &[&str]| {
             let all =
                 props(&format!("{CLASS}={class} AWS_EC2_METADATA_DISABLED=true {}", variables.join(" ")));
-            let builder = with_credentials(&Options::new(&all, ""), &Options::new(&all, "AWS_"))?;
-            let keys = [
-                AmazonS3ConfigKey::AccessKeyId,
-                AmazonS3ConfigKey::RoleArn,
-                AmazonS3ConfigKey::ContainerCredentialsRelativeUri,
-                AmazonS3ConfigKey::ContainerCredentialsFullUri,
-            ];
-            Ok::<_, String>(keys.iter().filter_map(|key| builder.get_config_value(key)).collect::<String>())
+            identity(&Options::new(&all, ""), &Options::new(&all, "AWS_"), "cn-north-1").map(|it| match it {
+                Identity::Anonymous => "anonymous".to_owned(),
+                Identity::Keys(_) => "keys".to_owned(),
+                Identity::Issued(issuer) => issuer.url().to_owned(),
+            })
         };
-        assert_eq!(identity("", &[KEYS, WEB, POD]).unwrap(), "id");
+        assert_eq!(identity("", &[KEYS, WEB, POD]).unwrap(), "keys");
+        assert_eq!(identity("", &[WEB, "AWS_ENDPOINT_URL_STS=https://own"]).unwrap(), "https://own");
         assert_eq!(identity("DefaultCredentialsProvider", &[POD]).unwrap(), "http://agent/v1");
-        assert_eq!(identity("", &["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI=/task"]).unwrap(), "/task");
-        assert_eq!(identity("WebIdentityTokenFileCredentialsProvider", &[KEYS, WEB]).unwrap(), "role");
-        assert_eq!(identity("", &[WEB, "AWS_PROFILE=p"]).unwrap(), "role");
+        assert!(
+            identity("", &["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI=/task"]).unwrap().ends_with(".2/task")
+        );
+        assert_eq!(identity("WebIdentityTokenFileCredentialsProvider", &[KEYS, WEB]).unwrap(), STS);
+        assert_eq!(identity("", &[WEB, "AWS_PROFILE=p"]).unwrap(), STS);
         assert_eq!(
             identity("ContainerCredentialsProvider", &[POD, "AWS_PROFILE=p"]).unwrap(),
             "http://agent/v1"
@@ -334,6 +357,7 @@ mod tests {
                 "AWS_CONTAINER_CREDENTIALS_FULL_URI=http://agent",
                 "needs AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
             ),
+            ("", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI=task", "must start with a slash"),
             ("com.example.Vault", KEYS, "com.example.Vault cannot be loaded"),
             ("", &POD.replace("http://", ""), "AWS_CONTAINER_CREDENTIALS_FULL_URI: must be a URL"),
         ] {

@@ -67,11 +67,11 @@ fn s3_uploads_have_the_storage_class_and_rotated_credentials() {
 
 #[test]
 fn unknown_certificate_is_rejected_unless_the_check_is_off() {
-    let (mock, segment) = (Mock::with_tls(), Segment::new(0, 100_000, 1000));
+    let (mock, segment) = (Mock::with_tls("127.0.0.1"), Segment::new(0, 100_000, 1000));
     let settings = s3(mock.port).replace("http://", "https://");
     let rig = Rig::new(&settings);
     let _copy = rig.submit(segment.copy());
-    wait_until("the handshake fails", || rig.log().contains("UnknownIssuer"));
+    rig.wait_for_log(&format!("127.0.0.1:{}: TLS handshake: invalid peer certificate", mock.port));
     assert_eq!(mock.count(&[]), 0);
     Rig::new(&(settings + ".storage.aws.certificate.check.enabled=false")).round_trip(&segment);
 }

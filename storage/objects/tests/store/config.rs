@@ -12,6 +12,7 @@ fn unusable_remote_storage_setting_is_named_in_the_error() {
         + ".storage.azure.container.name=c\n.storage.azure.endpoint.url=http://127.0.0.1:1\n";
     let google = aiven("gcs.GcsStorage")
         + ".storage.gcs.bucket.name=b\n.storage.gcs.endpoint.url=http://127.0.0.1:1\n";
+    let default = format!("{google}.storage.gcs.credentials.default=true\n");
     for (change, expected) in [
         (
             "remote.log.storage.manager.class.name=com.example.Hdfs",
@@ -45,6 +46,26 @@ fn unusable_remote_storage_setting_is_named_in_the_error() {
             "must be printable",
         ),
         (&google, "set exactly one of"),
+        (&format!(".storage.s3.endpoint.url=http://127.0.0.1:1{}", "/a".repeat(40_000)), "must be a URL"),
+        (&format!("{azure}.storage.azure.sas.token=sig={}", "s".repeat(70_000)), "the SAS token is too long"),
+        (&format!("{azure}$AZURE_STORAGE_TOKEN={SECRET}\u{1}"), "AZURE_STORAGE_TOKEN: must be printable"),
+        (&format!("{azure}$AZURE_AUTHORITY_HOST=a b"), "AZURE_AUTHORITY_HOST: must be a URL"),
+        (&format!("{azure}$AZURE_TENANT_ID=a b"), "AZURE_TENANT_ID: may have only"),
+        (&format!("{azure}$IDENTITY_ENDPOINT=a b"), "IDENTITY_ENDPOINT: must be a URL"),
+        (
+            &format!("{azure}$IDENTITY_ENDPOINT=http://127.0.0.1:1\n$IDENTITY_HEADER={SECRET}\u{1}"),
+            "IDENTITY_HEADER: must be printable",
+        ),
+        (&format!("{default}$GOOGLE_BEARER_TOKEN={SECRET}\u{1}"), "GOOGLE_BEARER_TOKEN: must be printable"),
+        (&format!("{default}$GCE_METADATA_HOST=a b"), "GCE_METADATA_HOST: must be a host"),
+        (
+            &format!(r#"{google}.storage.gcs.credentials.json={{"gcs_base_url":"a b"}}"#),
+            "gcs_base_url must be a URL",
+        ),
+        (
+            ".storage.aws.access.key.id=\n.storage.aws.secret.access.key=\n$AWS_EC2_METADATA_SERVICE_ENDPOINT=a b",
+            "AWS_EC2_METADATA_SERVICE_ENDPOINT: must be a URL",
+        ),
     ] {
         let error = config(&(s3(1) + change)).err().unwrap_or_else(|| panic!("{change} is accepted"));
         assert!(error.contains(expected) && !error.contains(SECRET), "{change}: {error}");

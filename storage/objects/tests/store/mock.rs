@@ -1,16 +1,18 @@
 //! A bucket on loopback that speaks as much of S3, Google's XML API and Azure's as the store uses, and
 //! misbehaves on demand.
 //!
-//! It checks no signature.
+//! It checks no signature. It also stands in for a proxy, whose requests it serves itself, and for an issuer
+//! of credentials.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use md5::{Digest, Md5};
+use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use url::form_urlencoded;
@@ -29,6 +31,8 @@ pub enum Fault {
     CutBody,
     /// Succeeds with this body.
     Body(&'static str),
+    /// Sends these bytes and closes the connection.
+    Raw(&'static str),
     /// Never responds.
     Hang,
     /// Performs the request, and responds after so many milliseconds.
@@ -40,12 +44,14 @@ pub struct State {
     pub objects: BTreeMap<String, Vec<u8>>,
     /// The parts of unfinished uploads, by key and by part number or block id.
     pub uploads: BTreeMap<String, BTreeMap<String, Vec<u8>>>,
-    /// The head of every request.
+    /// The head of every request, with its body if that is a form.
     pub requests: Vec<String>,
     /// The faults to inject into the next requests, one entry per request.
     pub faults: VecDeque<Option<Fault>>,
     /// A fault to inject into every request whose request line or headers contain the text.
     pub lasting_fault: Option<(&'static str, Fault)>,
+    /// The body of the response to a request whose head contains the text. The first match counts.
+    pub documents: Vec<(&'static str, String)>,
     /// Whether an upload without a matching `Content-MD5` is rejected.
     pub demands_md5: bool,
     /// Requests wait while this is set.
@@ -54,6 +60,8 @@ pub struct State {
 
 pub struct Mock {
     pub port: u16,
+    /// In PEM; empty without TLS.
+    pub certificate: String,
     state: Arc<Mutex<State>>,
 }
 
@@ -62,29 +70,39 @@ impl Mock {
         Self::listen(None)
     }
 
-    /// With a self-signed certificate.
-    pub fn with_tls() -> Self {
-        let issued = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-        let key = PrivateKeyDer::Pkcs8(issued.signing_key.serialize_der().into());
+    /// With a self-signed certificate that says it is a CA, as `openssl req -x509` writes it.
+    pub fn with_tls(host: &str) -> Self {
+        let (key, mut params) =
+            (KeyPair::generate().unwrap(), CertificateParams::new([host.into()]).unwrap());
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let der = params.self_signed(&key).unwrap().der().clone();
+        let certificate =
+            format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", STANDARD.encode(&der));
         let config =
             ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
                 .with_safe_default_protocol_versions()
                 .unwrap()
                 .with_no_client_auth()
-                .with_single_cert(vec![issued.cert.der().clone()], key);
-        Self::listen(Some(Arc::new(config.unwrap())))
+                .with_single_cert(vec![der], PrivateKeyDer::Pkcs8(key.serialize_der().into()));
+        Self { certificate, ..Self::listen(Some(Arc::new(config.unwrap()))) }
     }
 
     fn listen(tls: Option<Arc<ServerConfig>>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let mock = Self { port: listener.local_addr().unwrap().port(), state: Arc::default() };
+        let mock = Self {
+            port: listener.local_addr().unwrap().port(),
+            certificate: String::new(),
+            state: Arc::default(),
+        };
         let state = Arc::clone(&mock.state);
         std::thread::spawn(move || {
             for socket in listener.incoming().flatten() {
                 let (state, tls) = (Arc::clone(&state), tls.clone());
                 let _ = socket.set_nodelay(true);
                 std::thread::spawn(move || match tls {
-                    Some(tls) => serve(StreamOwned::new(ServerConnection::new(tls).unwrap(), socket), &state),
+                    Some(tls) => accept_tunnel(&socket, &state).and_then(|()| {
+                        serve(StreamOwned::new(ServerConnection::new(tls).unwrap(), socket), &state)
+                    }),
                     None => serve(socket, &state),
                 });
             }
@@ -102,18 +120,36 @@ impl Mock {
     }
 }
 
+/// Responds to a CONNECT request, if the connection starts with one.
+fn accept_tunnel(mut socket: &TcpStream, state: &Mutex<State>) -> io::Result<()> {
+    let mut first = [0];
+    socket.peek(&mut first)?;
+    if first != *b"C" {
+        return Ok(());
+    }
+    let head = read_head(&mut BufReader::new(socket))?;
+    state.lock().unwrap().requests.push(head);
+    socket.write_all(b"HTTP/1.1 200 OK\r\n\r\n")
+}
+
+fn read_head(input: &mut impl BufRead) -> io::Result<String> {
+    let mut head = String::new();
+    while !head.ends_with("\r\n\r\n") {
+        if input.read_line(&mut head)? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+    }
+    Ok(head)
+}
+
 fn serve(socket: impl Read + Write, state: &Mutex<State>) -> io::Result<()> {
     let mut input = BufReader::new(socket);
     loop {
-        let mut head = String::new();
-        while !head.ends_with("\r\n\r\n") {
-            if input.read_line(&mut head)? == 0 {
-                return Ok(());
-            }
-        }
+        let head = read_head(&mut input)?;
         let mut body = vec![0; header(&head, "content-length").map_or(0, |len| len.parse().unwrap())];
         input.read_exact(&mut body)?;
-        state.lock().unwrap().requests.push(head.clone());
+        let form = if head.contains("x-www-form-urlencoded") { &body[..] } else { &[] };
+        state.lock().unwrap().requests.push(head.clone() + &String::from_utf8_lossy(form));
         wait_until("the mock goes on", || !state.lock().unwrap().is_paused);
         let mut state = state.lock().unwrap();
         let lasting = state.lasting_fault.filter(|(text, _)| head.contains(text)).map(|(_, fault)| fault);
@@ -121,6 +157,7 @@ fn serve(socket: impl Read + Write, state: &Mutex<State>) -> io::Result<()> {
         let (status, headers, body) = match fault {
             Some(Fault::Status(status, code)) => error(status, code),
             Some(Fault::Body(body)) => ok(body),
+            Some(Fault::Raw(text)) => return input.get_mut().write_all(text.as_bytes()),
             Some(Fault::Hang) => continue,
             _ => state.perform(&head, body),
         };
@@ -176,6 +213,9 @@ fn elements<'a>(xml: &'a str, name: &str) -> Vec<&'a str> {
 
 impl State {
     fn perform(&mut self, head: &str, body: Vec<u8>) -> Response {
+        if let Some((_, document)) = self.documents.iter().find(|(text, _)| head.contains(text)) {
+            return ok(document.as_str());
+        }
         let mut words = head.split(' ');
         let (method, (key, query)) = (words.next().unwrap(), target(words.next().unwrap()));
         let is_azure = header(head, "x-ms-version").is_some();
@@ -232,8 +272,9 @@ impl State {
 
     fn complete(&mut self, key: String, order: &[&str]) -> Response {
         let Some(parts) = self.uploads.remove(&key) else { return error(404, "NoSuchUpload") };
+        let result = format!("<Key>{key}</Key><ETag>\"1\"</ETag>");
         self.objects.insert(key, order.iter().map(|part| &parts[*part][..]).collect::<Vec<_>>().concat());
-        ok("<CompleteMultipartUploadResult><ETag>\"1\"</ETag></CompleteMultipartUploadResult>")
+        ok(format!("<CompleteMultipartUploadResult>{result}</CompleteMultipartUploadResult>"))
     }
 
     fn delete_batch(&mut self, body: &str) -> Response {

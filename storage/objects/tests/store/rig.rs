@@ -85,8 +85,8 @@ impl Drop for Scratch {
     }
 }
 
-// Settings are `key=value` lines. A key that starts with a dot is under `rsm.config`, and if a key is
-// repeated, the last value wins.
+// Settings are `key=value` lines. A key that starts with a dot is under `rsm.config`, and one that starts
+// with `$` is an environment variable. If a key is repeated, the last value wins.
 
 pub fn local(folder: &Scratch) -> String {
     format!("remote.log.storage.manager.class.name={LOCAL_CLASS}\n.dir={}\n", folder.0.display())
@@ -112,6 +112,29 @@ pub fn s3(port: u16) -> String {
         )
 }
 
+/// Without credentials.
+pub fn google(port: u16) -> String {
+    aiven("gcs.GcsStorage")
+        + &format!(".storage.gcs.bucket.name=bucket\n.storage.gcs.endpoint.url=http://127.0.0.1:{port}\n")
+}
+
+/// Without credentials.
+pub fn azure(port: u16) -> String {
+    aiven("azure.AzureBlobStorage")
+        + &format!(
+            ".storage.azure.container.name=bucket\n.storage.azure.endpoint.url=http://127.0.0.1:{port}\n"
+        )
+}
+
+/// S3, Google and Azure, each with credentials that need no issuer.
+pub fn clouds(port: u16) -> [String; 3] {
+    [
+        s3(port),
+        google(port) + ".storage.gcs.credentials.default=false\n",
+        azure(port) + &format!(".storage.azure.sas.token=sv=1&sig={SECRET}\n"),
+    ]
+}
+
 pub const COMPRESSED: &str = ".compression.enabled=true\n";
 
 pub fn encrypted() -> String {
@@ -128,10 +151,13 @@ pub fn config(settings: &str) -> Result<Config, String> {
         listeners=PLAINTEXT://127.0.0.1:9092\ncontroller.quorum.bootstrap.servers=127.0.0.1:9093\n\
         remote.log.storage.system.enable=true";
     let pairs = NODE.lines().chain(settings.lines()).map(|line| line.split_once('=').unwrap());
+    let (variables, pairs): (Vec<_>, Vec<_>) = pairs.partition(|(key, _)| key.starts_with('$'));
+    let variables = variables.into_iter().map(|(name, value)| (name[1..].to_owned(), value.to_owned()));
     let full = |key: &str| if key.starts_with('.') { format!("rsm.config{key}") } else { key.to_owned() };
     let (node, _) =
-        StaticConfig::load(pairs.map(|(key, value)| (full(key), value.to_owned())).collect()).unwrap();
-    Config::read(&node).map(Option::unwrap)
+        StaticConfig::load(pairs.into_iter().map(|(key, value)| (full(key), value.to_owned())).collect())
+            .unwrap();
+    Config::read_in(&node, &variables.collect()).map(Option::unwrap)
 }
 
 pub struct Rig {
@@ -170,6 +196,15 @@ impl Rig {
 
     pub fn log(&self) -> String {
         self.log.lock().unwrap().clone()
+    }
+
+    /// Waits until a message with this text is logged.
+    pub fn wait_for_log(&self, text: &str) {
+        let began = Instant::now();
+        while !self.log().contains(text) {
+            assert!(began.elapsed() < DEADLINE, "{text} is not in the log:\n{}", self.log());
+            std::thread::sleep(Duration::from_millis(5));
+        }
     }
 
     pub fn submit(&self, request: StoreRequest) -> Receiver<StoreResult> {

@@ -1,0 +1,189 @@
+//! Builds Azure's client from the keys under `rsm.config.storage.azure.`, as Aiven's plugin reads them.
+//!
+//! `object_store` panics on an HTTP request that cannot be encoded, so every value that goes into a URL or a
+//! header is checked here. The environment and instance metadata are used only where no credentials are
+//! configured.
+
+use metadata::config::Props;
+use object_store::azure::{AzureConfigKey as Key, AzureCredential, MicrosoftAzureBuilder};
+use tls::proxy::Rules;
+use url::form_urlencoded;
+
+use super::bucket::{Bucket, no_retries};
+use super::http::Http;
+use super::issuer::{Issuer, Pairs};
+use super::renewal::Renewal;
+use super::response::VALUE_LEN_MAX;
+use crate::options::{Options, parse_url};
+
+const AUTHORITY_DEFAULT: &str = "https://login.microsoftonline.com";
+const METADATA_URL_DEFAULT: &str = "http://169.254.169.254/metadata/identity/oauth2/token";
+const RESOURCE: &str = "https://storage.azure.com";
+
+pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, String> {
+    let (azure, variables) = (storage.under("azure."), Options::new(environment, ""));
+    let http = Http::new(Rules::Azure, environment, true)?;
+    let (account, key, sas, endpoint) = match azure.text("connection.string") {
+        Some(text) => {
+            let pairs = text.split(';').filter_map(|pair| pair.split_once('='));
+            let props: Props =
+                pairs.map(|(name, value)| (name.trim().to_owned(), value.to_owned())).collect();
+            connection_string(&Options::new(&props, ""))
+                .map_err(|cause| azure.error("connection.string", cause))?
+        }
+        None => {
+            let endpoint = azure.url("endpoint.url")?;
+            let has_only_endpoint = endpoint.is_some() && azure.text("account.name").is_none();
+            let account = if has_only_endpoint {
+                account_of(endpoint.as_deref())
+            } else {
+                azure.name("account.name")?
+            };
+            let owned = |key: &str| azure.text(key).map(str::to_owned);
+            (account.to_owned(), owned("account.key"), owned("sas.token"), endpoint)
+        }
+    };
+    let (mut builder, issuer) = match (key, sas) {
+        (Some(key), None) => (MicrosoftAzureBuilder::new().with_access_key(key), None),
+        (None, Some(sas)) => (MicrosoftAzureBuilder::new().with_config(Key::SasKey, sas), None),
+        (None, None) => {
+            let builder = of_environment(environment)?;
+            let issuer = issuer(&builder, &variables)?;
+            (builder, issuer)
+        }
+        (Some(_), Some(_)) => return Err(azure.error("*", "set an account key or a SAS token, not both")),
+    };
+    if builder.get_config_value(&Key::SasKey).is_some_and(|sas| sas.len() > VALUE_LEN_MAX) {
+        return Err(azure.error("*", "the SAS token is too long"));
+    }
+    let endpoint = match is_on(&builder, Key::UseEmulator) {
+        true => variables.url("AZURITE_BLOB_STORAGE_URL")?.or(Some("http://127.0.0.1:10000".to_owned())),
+        false => endpoint.or(builder.get_config_value(&Key::Endpoint)),
+    };
+    let endpoint = endpoint.unwrap_or_else(|| format!("https://{account}.blob.core.windows.net"));
+    let renewal = issuer.map(|issuer| Renewal::new(issuer, &http));
+    if let Some(renewal) = &renewal {
+        builder = builder.with_credentials(
+            renewal.provider(|grant| AzureCredential::BearerToken(grant.token.clone().unwrap_or_default())),
+        );
+    }
+    let peer = http.peer(&endpoint);
+    let client = builder
+        .with_endpoint(endpoint)
+        .with_account(account)
+        .with_container_name(azure.name("container.name")?)
+        .with_retry(no_retries())
+        .with_http_connector(http)
+        .build()
+        .map_err(|_| {
+            azure.error("*", "the account key, the SAS token or the identity in the environment is invalid")
+        })?;
+    Ok(Bucket::new(client, peer, renewal).with_batch_deletes())
+}
+
+/// Applies the variables that `object_store` knows.
+fn of_environment(environment: &Props) -> Result<MicrosoftAzureBuilder, String> {
+    let (variables, mut builder) = (Options::new(environment, ""), MicrosoftAzureBuilder::new());
+    for name in environment.keys().filter(|it| it.starts_with("AZURE_") || *it == "IDENTITY_ENDPOINT") {
+        let (Ok(key), Some(text)) = (name.to_ascii_lowercase().parse(), variables.text(name)) else {
+            continue;
+        };
+        let value = match key {
+            Key::AuthorityHost | Key::Endpoint | Key::MsiEndpoint => variables.url(name)?,
+            Key::AuthorityId => Some(variables.name(name)?.to_owned()),
+            Key::Token => variables.token(name)?.map(str::to_owned),
+            Key::FabricTokenServiceUrl | Key::UseFabricEndpoint => {
+                return Err(variables.error(name, "Microsoft Fabric is not supported"));
+            }
+            // These configure an HTTP client that is not used.
+            Key::Client(_) => None,
+            _ => Some(text.to_owned()),
+        };
+        if let Some(value) = value {
+            builder = builder.with_config(key, value);
+        }
+    }
+    Ok(builder)
+}
+
+/// The issuer of tokens for the identity in the environment: a workload identity, a client secret or a
+/// managed identity. `None` if the environment has credentials that need no issuer.
+fn issuer(builder: &MicrosoftAzureBuilder, variables: &Options<'_>) -> Result<Option<Issuer>, String> {
+    let get = |key: Key| builder.get_config_value(&key);
+    let has = |key: Key| get(key).is_some();
+    let entra = |proof: (&'static str, String), assertion_file: Option<String>| {
+        let authority = get(Key::AuthorityHost).unwrap_or_else(|| AUTHORITY_DEFAULT.to_owned());
+        let form = vec![
+            ("grant_type", "client_credentials".to_owned()),
+            ("scope", format!("{RESOURCE}/.default")),
+            ("client_id", get(Key::ClientId)?),
+            proof,
+        ];
+        let url = format!("{authority}/{}/oauth2/v2.0/token", get(Key::AuthorityId)?);
+        Some(Issuer::OAuth { url, form, assertion_file })
+    };
+    let workload = get(Key::FederatedTokenFile).and_then(|file| {
+        let kind = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
+        entra(("client_assertion_type", kind.to_owned()), Some(file))
+    });
+    let secret = get(Key::ClientSecret).and_then(|secret| entra(("client_secret", secret), None));
+    Ok(match get(Key::CredentialType).as_deref().unwrap_or("auto") {
+        "auto" if has(Key::Token) || has(Key::AccessKey) => None,
+        "auto" if workload.is_some() || secret.is_some() => workload.or(secret),
+        "auto" if has(Key::SasKey) || is_on(builder, Key::UseAzureCli) => None,
+        "auto" | "managed_identity" => Some(managed_identity(builder, variables)?),
+        "workload_identity" => workload,
+        "client_secret" => secret,
+        _ => None,
+    })
+}
+
+fn managed_identity(builder: &MicrosoftAzureBuilder, variables: &Options<'_>) -> Result<Issuer, String> {
+    let mut query = form_urlencoded::Serializer::new(String::new());
+    query.append_pair("api-version", "2019-08-01").append_pair("resource", RESOURCE);
+    let ids =
+        [("msi_res_id", Key::MsiResourceId), ("object_id", Key::ObjectId), ("client_id", Key::ClientId)];
+    query.extend_pairs(ids.iter().find_map(|(name, key)| Some((name, builder.get_config_value(key)?))));
+    let mut headers: Pairs = vec![("metadata", "true".to_owned())];
+    headers.extend(variables.token("IDENTITY_HEADER")?.map(|value| ("x-identity-header", value.to_owned())));
+    let url = builder.get_config_value(&Key::MsiEndpoint).unwrap_or_else(|| METADATA_URL_DEFAULT.to_owned());
+    Ok(Issuer::Metadata { url: format!("{url}?{}", query.finish()), fallback_url: None, headers })
+}
+
+/// Reads a flag as `object_store` does.
+fn is_on(builder: &MicrosoftAzureBuilder, key: Key) -> bool {
+    let value = builder.get_config_value(&key).unwrap_or_default().to_ascii_lowercase();
+    ["1", "true", "on", "yes", "y"].contains(&value.as_str())
+}
+
+/// Name, key, SAS token and endpoint.
+type Account = (String, Option<String>, Option<String>, Option<String>);
+
+fn connection_string(fields: &Options<'_>) -> Result<Account, String> {
+    let (account, endpoint) = match fields.url("BlobEndpoint")? {
+        Some(endpoint) if fields.text("AccountName").is_none() => {
+            (account_of(Some(&endpoint)).to_owned(), endpoint)
+        }
+        Some(endpoint) => (fields.name("AccountName")?.to_owned(), endpoint),
+        None => {
+            let or =
+                |key: &str, default: &'static str| fields.text(key).map_or(Ok(default), |_| fields.name(key));
+            let (scheme, suffix) =
+                (or("DefaultEndpointsProtocol", "https")?, or("EndpointSuffix", "core.windows.net")?);
+            let account = fields.name("AccountName")?;
+            (account.to_owned(), parse_url(&format!("{scheme}://{account}.blob.{suffix}"))?)
+        }
+    };
+    let owned = |key: &str| fields.text(key).map(str::to_owned);
+    let (key, sas) = (owned("AccountKey"), owned("SharedAccessSignature"));
+    if key.is_none() && sas.is_none() {
+        return Err("must have AccountKey or SharedAccessSignature".to_owned());
+    }
+    Ok((account, key, sas, Some(endpoint)))
+}
+
+/// The first label of the endpoint's host.
+fn account_of(endpoint: Option<&str>) -> &str {
+    let host = endpoint.and_then(|endpoint| endpoint.split_once("://")).map_or("", |(_, rest)| rest);
+    host.split(['.', ':', '/']).next().unwrap_or_default()
+}

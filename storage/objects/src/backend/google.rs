@@ -1,0 +1,142 @@
+//! Builds Google's client from the keys under `rsm.config.storage.gcs.`, as Aiven's plugin reads them.
+//!
+//! `object_store` panics on an HTTP request that cannot be encoded, so every value that goes into a URL or a
+//! header is checked here. The environment and instance metadata are used only with `credentials.default`.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use metadata::config::Props;
+use object_store::StaticCredentialProvider;
+use object_store::gcp::{GcpCredential, GcpCredentialProvider, GoogleCloudStorageBuilder};
+use serde_json::Value;
+use tls::proxy::Rules;
+
+use super::bucket::{Bucket, no_retries};
+use super::credentials::{self, CredentialsFile};
+use super::http::Http;
+use super::issuer::Issuer;
+use super::renewal::Renewal;
+use crate::options::{Options, parse_url};
+
+const ENDPOINT_DEFAULT: &str = "https://storage.googleapis.com";
+const TOKEN_URL_DEFAULT: &str = "https://oauth2.googleapis.com/token";
+/// The parser's error is dropped, because it may quote the credentials.
+const INVALID: &str = "the credentials cannot be read, or are not Google's JSON";
+/// The variables that name a credentials file, in the order in which they count.
+const FILE_VARIABLES: [&str; 4] = [
+    "GOOGLE_SERVICE_ACCOUNT",
+    "GOOGLE_SERVICE_ACCOUNT_PATH",
+    "SERVICE_ACCOUNT",
+    "GOOGLE_APPLICATION_CREDENTIALS",
+];
+
+enum Identity {
+    Anonymous,
+    Token(GcpCredentialProvider),
+    /// The JSON of a service account, which signs its own tokens.
+    ServiceAccount(String),
+    Issued(Issuer),
+}
+
+pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, String> {
+    let (gcs, variables) = (storage.under("gcs."), Options::new(environment, ""));
+    let http = Http::new(Rules::Google, environment, true)?;
+    let mut endpoint = gcs.url("endpoint.url")?;
+    let sources =
+        (gcs.text("credentials.json"), gcs.text("credentials.path"), gcs.flag("credentials.default")?);
+    let identity = match sources {
+        (Some(json), None, None) => in_json(json).map_err(|cause| gcs.error("credentials.json", cause))?,
+        (None, Some(path), None) => in_file(path).map_err(|cause| gcs.error("credentials.path", cause))?,
+        (None, None, Some(true)) => {
+            endpoint = endpoint.or(variables.url("GOOGLE_BASE_URL")?);
+            default_identity(&variables)?
+        }
+        (None, None, Some(false)) => Identity::Anonymous,
+        _ => return Err(gcs.error("credentials.*", "set exactly one of json, path and default")),
+    };
+    let (builder, mut renewal) = (GoogleCloudStorageBuilder::new(), None);
+    let builder = match identity {
+        Identity::Anonymous => builder.with_bearer_token("").with_skip_signature(true),
+        Identity::Token(token) => builder.with_credentials(token),
+        Identity::ServiceAccount(json) => {
+            let root: Value = serde_json::from_str(&json).unwrap_or_default();
+            let own = url_field(&root, "gcs_base_url").map_err(|cause| gcs.error("credentials.*", cause))?;
+            endpoint = endpoint.or(own);
+            builder.with_service_account_key(json)
+        }
+        Identity::Issued(issuer) => {
+            let renewal = renewal.insert(Renewal::new(issuer, &http));
+            builder.with_credentials(
+                renewal.provider(|grant| GcpCredential { bearer: grant.token.clone().unwrap_or_default() }),
+            )
+        }
+    };
+    let endpoint = endpoint.as_deref().unwrap_or(ENDPOINT_DEFAULT);
+    let builder = builder.with_base_url(endpoint).with_bucket_name(gcs.name("bucket.name")?);
+    let client = builder.with_retry(no_retries()).with_http_connector(http.clone()).build();
+    Ok(Bucket::new(client.map_err(|_| gcs.error("credentials.*", INVALID))?, http.peer(endpoint), renewal))
+}
+
+/// Google's application default credentials.
+fn default_identity(variables: &Options<'_>) -> Result<Identity, String> {
+    if variables.flag("GOOGLE_SKIP_SIGNATURE")? == Some(true) {
+        return Ok(Identity::Anonymous);
+    }
+    if let Some(token) = variables.token("GOOGLE_BEARER_TOKEN")? {
+        return Ok(fixed(GcpCredential { bearer: token.to_owned() }));
+    }
+    if let Some(json) = variables.text("GOOGLE_SERVICE_ACCOUNT_KEY") {
+        return in_json(json).map_err(|cause| variables.error("GOOGLE_SERVICE_ACCOUNT_KEY", cause));
+    }
+    if let Some((name, path)) = FILE_VARIABLES.iter().find_map(|name| Some((name, variables.text(name)?))) {
+        return in_file(path).map_err(|cause| variables.error(name, cause));
+    }
+    let in_home = |home: &str| format!("{home}/.config/gcloud/application_default_credentials.json");
+    if let Some(path) = variables.text("HOME").map(in_home).filter(|path| Path::new(path).exists()) {
+        return in_file(&path).map_err(|cause| format!("{path}: {cause}"));
+    }
+    let address = |name: &str| {
+        let url = variables.text(name).map(|host| parse_url(&format!("http://{host}")));
+        url.transpose().map_err(|_| variables.error(name, "must be a host, or a host and a port"))
+    };
+    let moved = address("GCE_METADATA_HOST")?.or(address("GCE_METADATA_ROOT")?);
+    let fallback = address("GCE_METADATA_IP")?.or(moved.is_none().then(|| "http://169.254.169.254".into()));
+    let token_url = |base: &str| format!("{base}/computeMetadata/v1/instance/service-accounts/default/token");
+    Ok(Identity::Issued(Issuer::Metadata {
+        url: token_url(moved.as_deref().unwrap_or("http://metadata.google.internal")),
+        fallback_url: fallback.as_deref().map(token_url),
+        headers: vec![("metadata-flavor", "Google".to_owned())],
+    }))
+}
+
+fn in_file(path: &str) -> Result<Identity, String> {
+    match CredentialsFile::open(path, credentials::read_access_token) {
+        Ok(file) => Ok(Identity::Token(Arc::new(file))),
+        Err(_) => in_json(&std::fs::read_to_string(path).map_err(|error| format!("{INVALID}: {error}"))?),
+    }
+}
+
+fn in_json(json: &str) -> Result<Identity, String> {
+    if let Some(token) = credentials::access_token(json.as_bytes())? {
+        return Ok(fixed(token));
+    }
+    let root: Value = serde_json::from_str(json).unwrap_or_default();
+    if root["type"] != "authorized_user" {
+        return Ok(Identity::ServiceAccount(json.to_owned()));
+    }
+    let mut form = vec![("grant_type", "refresh_token".to_owned())];
+    for name in ["client_id", "client_secret", "refresh_token"] {
+        form.push((name, root[name].as_str().ok_or(INVALID)?.to_owned()));
+    }
+    let url = url_field(&root, "token_uri")?.unwrap_or_else(|| TOKEN_URL_DEFAULT.to_owned());
+    Ok(Identity::Issued(Issuer::OAuth { url, form, assertion_file: None }))
+}
+
+fn fixed(token: GcpCredential) -> Identity {
+    Identity::Token(Arc::new(StaticCredentialProvider::new(token)))
+}
+
+fn url_field(root: &Value, name: &str) -> Result<Option<String>, String> {
+    root[name].as_str().map(parse_url).transpose().map_err(|cause| format!("{name} {cause}"))
+}
