@@ -16,7 +16,7 @@ CPU_BOUND="fmt lint test sim clippy fuzz seeds"
 NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers container budgets
   packages browser"
 # These have only long parts, which run when they are named or with --full.
-LONG_ONLY="strimzi prometheus jmx quotas suites kafka-tests appliance bench memory year soak migrate system"
+LONG_ONLY="strimzi prometheus jmx quotas suites kafka-tests appliance bench memory year soak migrate system services"
 SYSTEM_PARTS=$(awk '/^[a-z]/ && $1 != "skip" && $1 != "xfail" && !seen[$1]++ { print "system:" $1 }' tests/system/methods.txt)
 # These judge rates or pauses, so they run last and alone.
 NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off cluster:duplicates cluster:slow-requests
@@ -25,7 +25,7 @@ NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off cluster:dupl
 # are here whole, and Kafka's suites as a sample. The others repeat these, or test what seldom changes.
 RELEASE_PASS="sim:* cluster:* exchange:* migrate:* soak:* appliance:* bench:* quotas:* packages:debian
   it:group-crash it:faults it:kills-* it:queue it:balancing it:slow-requests it:accidents
-  clients:java clients:librdkafka clients:franz clients:sarama clients:rejections
+  clients:java clients:librdkafka clients:franz clients:sarama clients:rejections services:*
   cases:slow answers:all smoke:scram transactions:all programs:pipeline programs:streams programs:connect
   tools:ours tools:cluster container:all strimzi:switch browser:all prometheus:all jmx:clients suites:kgo
   kafka-tests:own-cluster kafka-tests:own-produce-fetch kafka-tests:own-transactions kafka-tests:own-quorum
@@ -80,6 +80,7 @@ long_parts() {
     programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
     cases:slow answers:all smoke:{all,scram,mtls} transactions:all \
     migrate:{3.6,3.9,4.4} \
+    services:{minio,azurite} \
     tools:{kafka,ours,cluster} \
     container:all \
     strimzi:{pod,cluster,switch} \
@@ -153,6 +154,11 @@ it() {
     set -- "$@" --skip full::
   fi
   CORELOG_BIN=$BINARY crate_test it "$@"
+}
+# real_store SERVER VERSION
+real_store() {
+  echo "$1=$2" >> "${COUNTS_FILE:-/dev/null}"
+  CLUSTER_FULL=1 CORELOG_BIN=$BINARY crate_test it --test cluster "full::stores::$1"
 }
 container() {
   need runc busybox nc.openbsd ip kcat openssl python3
@@ -275,6 +281,9 @@ long_part() {
     appliance) need qemu-system-x86_64 apt-get cpio depmod mcopy mkfs.fat sfdisk xz zstd; build || return;;
     suites) need python3 go cc c++ make java javac mvn ip; build || return;;
     clients | smoke) need python3 node npm go java javac mvn; build || return;;
+    services)
+      unshare -Urn true 2> /dev/null || skip needs network namespaces
+      need ip openssl; build || return;;
     system)
       [ -n "${KAFKA_CHECKOUT:-}" ] || skip "needs a checkout of Kafka's 4.4 branch in KAFKA_CHECKOUT"
       unshare --net --pid --mount --fork true 2> /dev/null || skip needs root and namespaces
@@ -306,7 +315,7 @@ long_part() {
     sim:bugs) lives --test cluster bugs::;;
     it:limits) LIMITS_FULL=1 it --test hostile limits::;;
     it:group-crash) count GROUP_CRASH_SECONDS 60 600; it --test node group_crash::;;
-    it:faults) CLUSTER_FULL=1 it --test cluster -- --skip={balancing,slow_requests,planted_causes,full::accidents}::;;
+    it:faults) CLUSTER_FULL=1 it --test cluster -- --skip={balancing,slow_requests,planted_causes,full::accidents,full::stores}::;;
     it:accidents) count ACCIDENTS_SEEDS 40 200; CLUSTER_FULL=1 it --test cluster full::accidents::;;
     it:slow-requests) CLUSTER_FULL=1 it --test cluster slow_requests::;;
     it:balancing) CLUSTER_FULL=1 it --test cluster balancing::;;
@@ -356,6 +365,8 @@ long_part() {
     browser:scale) browser tests/console/scale.js;;
     prometheus:*) need prometheus; compat dashboards;;
     jmx:clients) compat jmx;;
+    services:minio) need minio tinyproxy curl; real_store minio "$(minio --version | awk 'NR == 1 { print $3 }')";;
+    services:azurite) need node npm azurite-blob curl; real_store azurite "$(azurite-blob --version)";;
     packages:debian)
       need debootstrap eatmydata dpkg-shlibdeps ip systemd-analyze man groff zsh fish
       [ "$(id -u)" = 0 ] || skip needs root

@@ -36,6 +36,8 @@ debian_package() {
     man) echo man-db;;
     aarch64-linux-gnu-gcc) echo gcc-aarch64-linux-gnu;;
     musl-gcc) echo musl-tools;;
+    tinyproxy) echo tinyproxy-bin;;
+    minio | azurite-blob) ;;
     cargo | cargo-deny | rustup | helm | etcd | kube-apiserver | weed | apt-get | */*) ;;
     *) echo "$1";;
   esac
@@ -74,6 +76,13 @@ fetch_conda() {
   write_launcher "$1" "$prefix/bin/$1"
 }
 
+# fetch_npm NAME PACKAGE
+fetch_npm() {
+  local prefix=$TOOLS/npm/$1
+  [ -x "$prefix/node_modules/.bin/$1" ] || npm install --prefix "$prefix" --ignore-scripts --no-audit --no-fund "$2" || return
+  write_launcher "$1" "$prefix/node_modules/.bin/$1"
+}
+
 fetch_tool() {
   case $1 in
     kcat | shellcheck | kinit | prometheus | vgdb) fetch_debian "$1" "usr/bin/$1";;
@@ -89,6 +98,9 @@ fetch_tool() {
       [ -e "/$plugins/libgssapiv2.so" ] || [ -e /usr/lib64/sasl2/libgssapiv2.so ] ||
         { unpack_debian "$1" "$plugins/libgssapiv2.so" && export SASL_PATH=$TOOLS/debian/$plugins; };;
     weed) fetch_conda "$1" seaweedfs;;
+    minio) fetch_conda "$1" minio-server;;
+    tinyproxy) fetch_debian "$1" "usr/bin/$1";;
+    azurite-blob) fetch_npm "$1" azurite@3.37.0;;
     cargo-deny) fetch_conda "$1" "$1" || cargo install -q --locked --root "$TOOLS" "$1";;
     etcd) fetch_conda "$1" "$1";;
     kube-apiserver) fetch_conda "$1" kubernetes-server;;

@@ -167,6 +167,35 @@ impl Tiered {
         self.cluster.tool("inspect", &args).unwrap_or_else(|printed| panic!("{printed}"))
     }
 
+    /// Has brokers 1 and 2 copy and read segments in a bucket in Aiven's layout. Then checks that retention
+    /// and the topic's deletion remove the objects.
+    pub fn check_bucket(&mut self) {
+        self.create_topic();
+        for broker in [1, 2] {
+            self.reassign(TOPIC, &[broker]);
+            self.write_and_tier();
+            self.verify(Offset::ZERO);
+        }
+        let report = self.inspect();
+        let column = report.lines().nth(1).and_then(|row| row.split_whitespace().nth(3));
+        let segments_count: usize = column.and_then(|count| count.parse().ok()).expect("a row of the topic");
+        assert!(segments_count >= 10 && objects_count(&report) == Some(3 * segments_count), "{report}");
+
+        self.configure("retention.bytes=80000");
+        self.wait_for_objects("retention deletes objects", |count| count < 3 * segments_count);
+        assert!(self.offset(EARLIEST) > Offset::ZERO);
+        self.delete_topic();
+        self.wait_for_objects("the bucket is empty", |count| count == 0);
+    }
+
+    /// Waits until `corelog inspect --remote` passes with such a number of objects.
+    pub fn wait_for_objects(&self, what: &str, holds: impl Fn(usize) -> bool) {
+        let args = format!("--remote {}", self.cluster[1].properties().display());
+        eventually(what, || {
+            objects_count(&self.cluster.tool("inspect", &args).ok()?).filter(|it| holds(*it))
+        });
+    }
+
     /// Checks that the leader serves every record from `start`, at both isolation levels and by timestamp.
     pub fn verify(&self, start: Offset) {
         assert_eq!(self.offset(EARLIEST), start);
@@ -284,6 +313,11 @@ impl Tiered {
         let last = self.ledger[self.ledger.len() - 1].0;
         eventually("its marker is written", || (self.offset(LATEST) > last.plus(1)).then_some(()));
     }
+}
+
+/// The number of objects in a report of `corelog inspect --remote`.
+fn objects_count(report: &str) -> Option<usize> {
+    report.lines().find_map(|line| line.split_once(" objects,")?.0.parse().ok())
 }
 
 /// Adds a record with a later timestamp than all transaction markers so far, so that a timestamp lookup finds

@@ -6,7 +6,7 @@ use it::cluster::{BOTH, BROKER, eventually};
 use it::node::{CLUSTER_ID, Node, free_ports};
 use it::scrape::Scrape;
 use it::seaweedfs::SeaweedFs;
-use it::tiered::{EARLIEST, METADATA_TOPIC, TOPIC, Tiered};
+use it::tiered::{METADATA_TOPIC, TOPIC, Tiered};
 use protocol::Offset;
 
 #[test]
@@ -69,31 +69,7 @@ fn brokers_share_compressed_and_encrypted_segments_on_s3_in_aivens_layout() {
     ];
     let mut tiered = Tiered::format("tiered-s3", &[BOTH, BROKER], &settings);
     tiered.cluster.start([1, 2]);
-    tiered.create_topic();
-    for broker in [1, 2] {
-        tiered.reassign(TOPIC, &[broker]);
-        tiered.write_and_tier();
-        tiered.verify(Offset::ZERO);
-    }
-    let report = tiered.inspect();
-    let segments_count: usize =
-        report.lines().nth(1).unwrap().split_whitespace().nth(3).unwrap().parse().unwrap();
-    assert!(
-        segments_count >= 10 && report.contains(&format!("\n{} objects,", 3 * segments_count)),
-        "{report}"
-    );
-
-    tiered.configure("retention.bytes=80000");
-    let args = format!("--remote {}", tiered.cluster[1].properties().display());
-    let wait_for = |tiered: &Tiered, what: &str, holds: &dyn Fn(&str) -> bool| {
-        eventually(what, || tiered.cluster.tool("inspect", &args).ok().filter(|report| holds(report)));
-    };
-    wait_for(&tiered, "retention deletes objects", &|it| {
-        !it.contains(&format!("\n{} objects,", 3 * segments_count))
-    });
-    assert!(tiered.offset(EARLIEST) > Offset::ZERO);
-    tiered.delete_topic();
-    wait_for(&tiered, "the bucket is empty", &|it| it.contains("\n0 objects,"));
+    tiered.check_bucket();
 }
 
 /// The listener's own JAAS entry has no login, and only the client settings trust its certificate.
