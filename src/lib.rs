@@ -39,6 +39,8 @@ use std::process::ExitCode;
 /// No other thread may have started, since this changes the environment.
 pub unsafe fn run_command_line() -> ExitCode {
     // SAFETY: no other thread has started.
+    unsafe { os::rndr::remove_variable() };
+    // SAFETY: no other thread has started.
     unsafe { client::export_kerberos_config() };
     let mut args = std::env::args_os().map(|a| a.to_string_lossy().into_owned());
     let name = args.next().unwrap_or_default();

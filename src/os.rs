@@ -1,7 +1,9 @@
 //! Safe wrappers for system calls that the standard library lacks: record locks, signal masks, sending a
 //! signal, host names, allocator settings. Also the wall clock, a random seed and file stamps.
 //!
-//! Invariant: every function is safe to call from any thread, with any argument.
+//! Invariant: every function of this file is safe to call from any thread, with any argument.
+
+pub mod rndr;
 
 use protocol::{Rng, Timestamp};
 use std::ffi::{CStr, CString, OsString};
