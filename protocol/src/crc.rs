@@ -5,16 +5,22 @@ use crc_fast::{CrcAlgorithm, Digest};
 /// From this length on, `crc-fast` saves at least 0.02 ns a byte, which is over 3 % of the CPU time of cold
 /// reads. `perf/README.md` has the figures.
 const CRC_FAST_BYTES_MIN: usize = 512;
+/// On aarch64 the crate `crc32c` makes a function call for every 8 bytes, so `crc-fast` takes all lengths.
+const HAS_SHORT_PATH: bool = !cfg!(target_arch = "aarch64");
 
 #[must_use]
 pub fn crc32c(bytes: &[u8]) -> u32 {
-    if bytes.len() < CRC_FAST_BYTES_MIN { ::crc32c::crc32c(bytes) } else { crc_fast::crc32_iscsi(bytes) }
+    if HAS_SHORT_PATH && bytes.len() < CRC_FAST_BYTES_MIN {
+        ::crc32c::crc32c(bytes)
+    } else {
+        crc_fast::crc32_iscsi(bytes)
+    }
 }
 
 /// Extends the running checksum `crc`, which starts at 0, over `bytes`.
 #[must_use]
 pub fn crc32c_append(crc: u32, bytes: &[u8]) -> u32 {
-    if bytes.len() < CRC_FAST_BYTES_MIN {
+    if HAS_SHORT_PATH && bytes.len() < CRC_FAST_BYTES_MIN {
         return ::crc32c::crc32c_append(crc, bytes);
     }
     let mut digest = Digest::new_with_init_state(CrcAlgorithm::Crc32Iscsi, u64::from(!crc));

@@ -419,8 +419,9 @@ fn pipelined_requests_with_large_responses_use_bounded_memory() {
 }
 
 fn resident_bytes() -> u64 {
-    let statm = std::fs::read_to_string("/proc/self/statm").expect("Linux");
-    statm.split(' ').nth(1).expect("a second field").parse::<u64>().expect("a number") * 4096
+    let status = std::fs::read_to_string("/proc/self/status").expect("Linux");
+    let kib = status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.strip_suffix("kB"));
+    kib.expect("a resident size").trim().parse::<u64>().expect("a number") << 10
 }
 
 #[test]

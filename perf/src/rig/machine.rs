@@ -14,12 +14,14 @@ pub fn environment(dir: &Path) -> Value {
     let cpuinfo = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let field = |name: &str| {
         let line = cpuinfo.lines().find(|line| line.starts_with(name));
-        line.and_then(|line| line.split_once(':')).map_or("unknown", |(_, value)| value.trim())
+        Some(line?.split_once(':')?.1.trim().to_owned())
     };
+    // On arm64 the kernel names no model, only the numbers of the vendor and the design.
+    let numbers = || Some(format!("implementer {}, part {}", field("CPU implementer")?, field("CPU part")?));
     let (filesystem, options, device) = mount_of(dir).unwrap_or_default();
     let read = |path: String| fs::read_to_string(path).map(|text| text.trim().to_owned()).ok();
     json!({
-        "cpu": field("model name"),
+        "cpu": field("model name").or_else(numbers).unwrap_or_else(|| "unknown".to_owned()),
         "cpus": cpuinfo.lines().filter(|line| line.starts_with("processor")).count(),
         "memory_mib": meminfo("MemTotal") / 1024,
         "kernel": read("/proc/sys/kernel/osrelease".into()),
