@@ -13,11 +13,11 @@
 //! - after every push, and before its turn ends, the sender sets the bit and then checks whether the receiver
 //!   sleeps;
 //! - a receiver that leaves messages in a channel sets the channel's bit again;
-//! - `backlogged` lists exactly the channels that have messages queued at the sender.
+//! - `backlogged` lists exactly the channels that have messages queued at the sender;
+//! - a sender sleeps with a backlog only if the channel is full and its request for a wake-up is pending.
 
 mod backlog;
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use broker::messages::event::Event;
@@ -30,6 +30,7 @@ use crate::backend::{Backend, Bell};
 use crate::net::schedule::Account;
 use crate::net::sockets::Moving;
 use crate::spsc::{self, Receiver, Sender};
+use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
 use backlog::Backlog;
 
 /// A message between cores.
@@ -292,12 +293,15 @@ impl Channels {
         }
     }
 
-    /// Whether a message has arrived or a backlogged channel has capacity. The receiver signals capacity
-    /// once, and a sender that is awake misses the signal, so both are checked again before sleeping.
+    /// Whether a message has arrived or a backlogged channel needs [`Channels::move_on`]. The receiver
+    /// signals capacity once for each request, and a sender that is awake misses the signal. The sender may
+    /// also have filled the channel again by then, and must renew its request.
     pub fn has_work(&mut self) -> bool {
         self.arrivals.any()
             || self.backlogged.iter().any(|to| {
-                self.outgoing[usize::from(*to)].as_mut().is_some_and(|channel| !channel.sender.is_full())
+                self.outgoing[usize::from(*to)].as_mut().is_some_and(|channel| {
+                    !channel.sender.is_full() || !channel.wants_capacity.load(Ordering::Relaxed)
+                })
             })
     }
 
@@ -305,21 +309,16 @@ impl Channels {
     pub fn move_on(&mut self) {
         self.backlogged.retain(|&to| {
             let Some(channel) = &mut self.outgoing[usize::from(to)] else { return false };
-            // Set before the push, so that capacity freed in between is either seen here or signalled.
-            channel.wants_capacity.store(true, Ordering::SeqCst);
-            fence(Ordering::SeqCst);
             while let Some(message) = channel.waiting.pop() {
                 if let Some(message) = channel.push(self.me, to, message, &mut self.used) {
                     channel.waiting.put_back(message);
-                    // Capacity may have been freed, signalled and used again, so the wake-up is requested
-                    // once more.
-                    if channel.wants_capacity.swap(true, Ordering::SeqCst) {
-                        break;
-                    }
-                    fence(Ordering::SeqCst);
+                    // The fence of `Bell::begin_sleep` orders this before the last `has_work`, so capacity
+                    // that is freed from now on is either seen there or signalled.
+                    channel.wants_capacity.store(true, Ordering::Relaxed);
+                    return true;
                 }
             }
-            !channel.waiting.is_empty()
+            false
         });
     }
 

@@ -1,10 +1,10 @@
 //! Commands to a core from other threads: the acceptor, job threads and the thread that stops the node.
 //!
-//! Commands are rare compared with channel messages, so a lock is enough. The core checks a flag first.
+//! Commands are rare compared with channel messages, so a [`Mailbox`] with its lock is enough.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 
 use broker::JobResult;
 use broker::messages::ids::{ListenerId, Token};
@@ -14,6 +14,7 @@ use protocol::Mono;
 use storage::store::StoreResult;
 
 use crate::backend::Bell;
+use crate::mailbox::Mailbox;
 use crate::net::transport::Transport;
 use crate::observer::PendingReport;
 use crate::stuck::LastReports;
@@ -51,10 +52,8 @@ pub enum Command {
 
 /// A core's inbox.
 pub struct Inbox {
-    list: Mutex<Vec<Command>>,
-    any: AtomicBool,
+    commands: Mailbox<Command>,
     is_rejecting: AtomicBool,
-    bell: Arc<Bell>,
     pub last_reports: LastReports,
 }
 
@@ -62,30 +61,26 @@ impl Inbox {
     /// Creates an empty inbox for the core that `bell` wakes.
     pub fn new(bell: Arc<Bell>) -> Arc<Self> {
         Arc::new(Self {
-            list: Mutex::default(),
-            any: AtomicBool::new(false),
+            commands: Mailbox::new(bell),
             is_rejecting: AtomicBool::new(false),
-            bell,
             last_reports: LastReports::default(),
         })
     }
 
     /// Queues a command and wakes the core.
     pub fn put(&self, command: Command) {
-        self.list.lock().unwrap_or_else(PoisonError::into_inner).push(command);
-        self.any.store(true, Ordering::Release);
-        self.bell.ring();
+        self.commands.put(command);
     }
 
     pub fn is_stuck(&self) -> bool {
-        self.bell.is_stuck()
+        self.commands.bell().is_stuck()
     }
 
     /// For a stuck core, also ends the queries that it has yet to take. Liveness probes
     /// succeed if `is_live`.
     pub fn set_stuck(&self, is_stuck: bool, is_live: bool) {
-        self.bell.set_stuck(is_stuck);
-        let mut list = self.list.lock().unwrap_or_else(PoisonError::into_inner);
+        self.commands.bell().set_stuck(is_stuck);
+        let mut list = self.commands.queued();
         for command in std::mem::take(&mut *list) {
             match command {
                 Command::Report(query) if is_stuck => self.last_reports.respond(query, is_live),
@@ -103,7 +98,7 @@ impl Inbox {
     /// Also closes the connections that a rejecting core has yet to take.
     pub fn set_rejecting(&self, is_rejecting: bool) {
         self.is_rejecting.store(is_rejecting, Ordering::Relaxed);
-        for command in self.list.lock().unwrap_or_else(PoisonError::into_inner).iter_mut() {
+        for command in self.commands.queued().iter_mut() {
             if is_rejecting && let Command::Open { listener, address, .. } = *command {
                 *command = Command::Rejected { listener, address };
             }
@@ -112,14 +107,12 @@ impl Inbox {
 
     /// Whether a command is queued.
     pub fn any(&self) -> bool {
-        self.any.load(Ordering::Acquire)
+        self.commands.any()
     }
 
     /// Swaps the queued commands into `with`, which must be empty.
     pub fn swap(&self, with: &mut Vec<Command>) {
         debug_assert!(with.is_empty());
-        if self.any.swap(false, Ordering::AcqRel) {
-            std::mem::swap(&mut *self.list.lock().unwrap_or_else(PoisonError::into_inner), with);
-        }
+        self.commands.take(with);
     }
 }

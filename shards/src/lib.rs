@@ -18,6 +18,7 @@ mod files;
 mod inbox;
 mod jobs;
 mod launch;
+mod mailbox;
 mod memory;
 mod net;
 mod node;
@@ -34,6 +35,12 @@ mod stopwatch;
 mod stuck;
 mod sys;
 mod workers;
+
+/// What the protocols between threads are built from. `tests/races` compiles their files with loom's types.
+mod sync {
+    pub use std::cell::UnsafeCell;
+    pub use std::sync::{Mutex, MutexGuard, atomic};
+}
 
 pub use backend::Calls;
 pub use backend::ring::{RingSize, RingUnavailable, probe_ring};

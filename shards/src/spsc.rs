@@ -4,10 +4,11 @@
 //! - `head <= tail <= head + capacity`; slots in `head..tail` hold a value, all others none;
 //! - only the receiver moves `head`, only the sender moves `tail`, and each end exists once.
 
-use std::cell::UnsafeCell;
 use std::mem::MaybeUninit;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+
+use crate::sync::UnsafeCell;
+use crate::sync::atomic::{AtomicUsize, Ordering};
 
 /// Prevents false sharing between the sender's and the receiver's index.
 #[repr(align(128))]

@@ -6,10 +6,10 @@
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering, fence};
 
 use protocol::Mono;
 
+use crate::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering, fence};
 use crate::sys::wait;
 
 /// A core's wake-up signal, shared by all senders. The core writes it in every turn, so it is aligned to

@@ -38,7 +38,7 @@ impl Epoll {
         Ok(Self {
             set,
             events: EpollEvents::new(EVENTS_MAX),
-            finished: Finished::new(bell.clone()),
+            finished: Arc::new(Finished::new(bell.clone())),
             bell,
             pool,
             completed: Vec::new(),

@@ -10,51 +10,17 @@
 //! disk none queues behind another kind.
 
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
-use super::{Bell, FileOp, FileTask, gather};
+use super::{FileOp, FileTask, gather};
 use crate::files::appends::SMALL_SIZE_MAX;
 use crate::files::disk;
+use crate::mailbox::Mailbox;
 use crate::sys;
 use crate::workers::{Tasks, Workers};
 
 /// A core's queue of completed operations.
-pub struct Finished {
-    list: Mutex<Vec<(FileTask, Result<usize, i32>)>>,
-    any: AtomicBool,
-    bell: Arc<Bell>,
-}
-
-impl Finished {
-    /// Creates an empty queue for the core that `bell` wakes.
-    pub fn new(bell: Arc<Bell>) -> Arc<Self> {
-        Arc::new(Self { list: Mutex::new(Vec::new()), any: AtomicBool::new(false), bell })
-    }
-
-    /// Whether a finished operation is queued.
-    pub fn any(&self) -> bool {
-        self.any.load(Ordering::Acquire)
-    }
-
-    /// Appends the finished operations to `into`. If that is empty, the two lists are just swapped.
-    pub fn take(&self, into: &mut Vec<(FileTask, Result<usize, i32>)>) {
-        if self.any.swap(false, Ordering::AcqRel) {
-            let mut list = self.list.lock().unwrap_or_else(PoisonError::into_inner);
-            if into.is_empty() {
-                std::mem::swap(&mut *list, into);
-            } else {
-                into.append(&mut list);
-            }
-        }
-    }
-
-    fn put(&self, task: FileTask, result: Result<usize, i32>) {
-        self.list.lock().unwrap_or_else(PoisonError::into_inner).push((task, result));
-        self.any.store(true, Ordering::Release);
-        self.bell.ring();
-    }
-}
+pub type Finished = Mailbox<(FileTask, Result<usize, i32>)>;
 
 /// An operation, and where its result goes.
 type Submission = (FileTask, Arc<Finished>);
@@ -118,7 +84,7 @@ fn work(submissions: Tasks<Submission>) {
     sys::thread::run_as_soon_as_awake();
     for (mut task, finished) in submissions {
         let result = perform(&mut task).map_err(|error| errno(&error));
-        finished.put(task, result);
+        finished.put((task, result));
     }
 }
 
@@ -161,8 +127,13 @@ mod tests {
     use storage::FileHandle;
 
     use super::*;
+    use crate::backend::Bell;
     use crate::files::disk::RealDisk;
     use crate::files::volume::Volume;
+
+    fn finished(bell: &Arc<Bell>) -> Arc<Finished> {
+        Arc::new(Finished::new(Arc::clone(bell)))
+    }
 
     #[test]
     fn hung_file_threads_of_one_device_do_not_block_other_devices() {
@@ -180,9 +151,9 @@ mod tests {
             pools.start(FileTask::new(Token::NONE, file, fd, FileOp::Sync), Arc::clone(finished));
         };
         let bell = Arc::new(Bell::new().unwrap());
-        let (stuck, free) = (Finished::new(Arc::new(Bell::new().unwrap())), Finished::new(bell.clone()));
+        let (stuck, free) = (finished(&Arc::new(Bell::new().unwrap())), finished(&bell));
         // The only thread of device 1 blocks when it delivers its result.
-        let hang = stuck.list.lock().unwrap();
+        let hang = stuck.queued();
         bell.begin_sleep();
         sync("1/a", &stuck);
         sync("2/a", &free);
@@ -202,9 +173,9 @@ mod tests {
             pools.start(FileTask::new(Token::NONE, file, fd, op), Arc::clone(finished));
         };
         let bell = Arc::new(Bell::new().unwrap());
-        let (large, small) = (Finished::new(Arc::new(Bell::new().unwrap())), Finished::new(bell.clone()));
+        let (large, small) = (finished(&Arc::new(Bell::new().unwrap())), finished(&bell));
         // A thread that has made a large write blocks when it delivers the result.
-        let hang = large.list.lock().unwrap();
+        let hang = large.queued();
         bell.begin_sleep();
         (0..5).for_each(|_| write(SMALL_SIZE_MAX + 1, &large));
         write(SMALL_SIZE_MAX, &small);
@@ -212,6 +183,6 @@ mod tests {
         assert!(small.any() && !large.any());
         drop(hang);
         drop(pools);
-        assert_eq!(large.list.lock().unwrap().len(), 5);
+        assert_eq!(large.queued().len(), 5);
     }
 }

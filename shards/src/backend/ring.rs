@@ -222,7 +222,7 @@ impl Ring {
             ring,
             reserve,
             reserved_count: 0,
-            finished: Finished::new(bell.clone()),
+            finished: Arc::new(Finished::new(bell.clone())),
             wait_flags,
             slots: Vec::new(),
             free: Vec::new(),

@@ -1,25 +1,23 @@
-//! The broker's lock-free protocols, compiled with loom's atomics. The simulator runs one shard at a time, so
-//! only the tests of this crate interleave them.
+//! The lock-free protocols of `broker` and `shards`, compiled with loom's types. The simulator runs one shard
+//! at a time, so only the tests of this crate interleave them.
 //!
-//! The files are included by path, so that `broker` is not built twice. They take their atomics from
-//! `super::atomic`.
+//! The files are included by path, so that those crates are not built twice. The broker's files take their
+//! atomics from `super::atomic`, and the others from `crate::sync`.
+
+// The channels name the broker's messages, for which this crate has stand-ins.
+extern crate self as broker;
+
+mod stand_ins;
+pub mod sync;
+
+pub use of_shards::{channels, mailbox};
+pub use stand_ins::{backend, clock, messages, net, spsc, sys};
 
 /// loom's atomics, with a fence that a test can remove.
 pub mod atomic {
-    use std::cell::Cell;
-
     pub use loom::sync::atomic::*;
 
-    thread_local! {
-        /// Fences of this ordering do nothing. loom runs all threads of a model on the test's own.
-        pub static REMOVED_FENCE: Cell<Option<Ordering>> = const { Cell::new(None) };
-    }
-
-    pub fn fence(ordering: Ordering) {
-        if REMOVED_FENCE.get() != Some(ordering) {
-            loom::sync::atomic::fence(ordering);
-        }
-    }
+    pub use crate::sync::atomic::fence;
 }
 
 #[path = "../../../shards/broker/src/messages/idle.rs"]
@@ -32,3 +30,12 @@ pub mod seqlock;
 pub mod share_session;
 #[path = "../../../shards/broker/src/node/slow_broker.rs"]
 pub mod slow_broker;
+
+#[path = "../../../shards/src"]
+mod of_shards {
+    #[path = "backend/bell.rs"]
+    pub mod bell;
+    pub mod channels;
+    pub mod mailbox;
+    pub mod spsc;
+}

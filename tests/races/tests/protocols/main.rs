@@ -1,18 +1,21 @@
 //! Each protocol holds in every execution. Where the order of two steps matters, the test also swaps them
 //! and expects a violation, which shows that the model reaches the race.
 
+mod model;
+mod wake_ups;
+
 use std::sync::Arc;
-use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use std::sync::atomic::Ordering::{Acquire, Release};
 
 use loom::sync::atomic::AtomicBool;
-use loom::thread::spawn;
 use protocol::{BrokerId, LeaderEpoch, Mono, Offset, PartitionIndex, Uuid};
-use races::atomic::REMOVED_FENCE;
 use races::idle::{EndState, IdleKey, IdleSnapshot, StaleCounts};
 use races::ids::{CoreId, PartitionKey};
 use races::seqlock::SeqLock;
 use races::share_session::{Holder, ShardStatus, SharedSession};
 use races::slow_broker::{PROBATION_FETCH_WAIT_MS, SlowBroker};
+
+use model::{Step, always, assert_guards, race};
 
 /// The capacity of a shard's list of stale partitions.
 const LISTED_COUNT: i32 = 30;
@@ -20,28 +23,6 @@ const LISTED_COUNT: i32 = 30;
 const EARLIER: i32 = 100;
 const SHARD: CoreId = CoreId(0);
 const NOW: Mono = Mono(1_000_000_000);
-
-/// Whether `holds` returns true under every interleaving and memory order that loom explores.
-fn always(holds: impl Fn() -> bool + Send + Sync + 'static) -> bool {
-    let is_violated = Arc::new(std::sync::atomic::AtomicBool::new(false));
-    let found = Arc::clone(&is_violated);
-    let mut model = loom::model::Builder::new();
-    model.max_branches = 10_000;
-    model.check(move || _ = found.fetch_or(!holds(), Relaxed));
-    !is_violated.load(Relaxed)
-}
-
-/// Runs two threads on the same state.
-fn race<S: 'static, A: 'static, B>(
-    state: &Arc<S>,
-    one: impl FnOnce(&S) -> A + 'static,
-    other: impl FnOnce(&S) -> B,
-) -> (A, B) {
-    let shared = Arc::clone(state);
-    let thread = spawn(move || one(&shared));
-    let result = other(state);
-    (thread.join().expect("it does not panic"), result)
-}
 
 fn key(index: i32) -> IdleKey {
     let partition = PartitionKey { topic: Uuid::ZERO, partition: PartitionIndex(index) };
@@ -214,13 +195,10 @@ fn of_two_followers_that_report_their_probation_one_gets_it() {
 /// A core overwrites an entry of its ring of stalls while another core reads it.
 #[test]
 fn a_seqlock_returns_the_words_of_one_write_and_needs_both_fences() {
-    let holds_without = |fence| {
-        REMOVED_FENCE.set(fence);
-        always(|| {
-            let lock = Arc::new(SeqLock::new([1, 2]));
-            let (read, ()) = race(&lock, SeqLock::read, |lock| lock.write([3, 4]));
-            matches!(read, None | Some([1, 2] | [3, 4])) && lock.read() == Some([3, 4])
-        })
-    };
-    assert_eq!([Some(Release), Some(Acquire), None].map(holds_without), [false, false, true]);
+    let fences = ["write", "read"].map(|name| Step("shards/broker/src/timing/seqlock.rs", name, "fence("));
+    assert_guards(&fences, None, || {
+        let lock = Arc::new(SeqLock::new([1, 2]));
+        let (read, ()) = race(&lock, SeqLock::read, |lock| lock.write([3, 4]));
+        matches!(read, None | Some([1, 2] | [3, 4])) && lock.read() == Some([3, 4])
+    });
 }
