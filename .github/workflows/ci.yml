@@ -19,3 +19,14 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: ./.github/run-tests
+
+  # Emulation shows no fault of memory ordering, so the default tier also runs on real ARM cores.
+  arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install 1.95.0 --profile minimal --component rustfmt && rustup default 1.95.0
+      - run: cargo fetch --locked
+      # This tier fetches no tool, and with CI=true a test that lacks one would fail instead of being skipped.
+      - run: env -u CI tests/run
