@@ -16,7 +16,7 @@ CPU_BOUND="fmt lint test sim clippy fuzz seeds"
 NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers container budgets
   packages browser"
 # These have only long parts, which run when they are named or with --full.
-LONG_ONLY="strimzi prometheus jmx quotas suites kafka-tests appliance bench memory year soak migrate system"
+LONG_ONLY="strimzi prometheus jmx quotas suites kafka-tests appliance bench memory machines year soak migrate system"
 SYSTEM_PARTS=$(awk '/^[a-z]/ && $1 != "skip" && $1 != "xfail" && !seen[$1]++ { print "system:" $1 }' tests/system/methods.txt)
 # These judge rates or pauses, so they run last and alone.
 NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off cluster:duplicates cluster:slow-requests
@@ -24,6 +24,7 @@ NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off cluster:dupl
 # The long parts that a release must pass, as patterns: about six hours. The simulator, crashes, upgrades and takeovers
 # are here whole, and Kafka's suites as a sample. The others repeat these, or test what seldom changes.
 RELEASE_PASS="sim:* cluster:* exchange:* migrate:* soak:* appliance:* bench:* quotas:* packages:debian
+  machines:*
   it:group-crash it:faults it:kills-* it:queue it:balancing it:slow-requests it:accidents
   clients:java clients:librdkafka clients:franz clients:sarama clients:rejections
   cases:slow answers:all smoke:scram transactions:all programs:pipeline programs:streams programs:connect
@@ -32,7 +33,7 @@ RELEASE_PASS="sim:* cluster:* exchange:* migrate:* soak:* appliance:* bench:* qu
   kafka-tests:own-requests kafka-tests:own-groups-848 kafka-tests:tools system:upgrade system:transactions"
 # The weekly workflow runs all other long parts. These need a Debian host, or compare rates, which a shared host distorts.
 # A release makes the builds of packages:pgo itself.
-NOT_WEEKLY="appliance:* bench:* quotas:* packages:debian packages:pgo"
+NOT_WEEKLY="appliance:* bench:* quotas:* packages:debian packages:pgo machines:linux-6.1"
 # The broker under test. TESTED_BINARY names one that is already built, such as that of the packages.
 BINARY=$(realpath -sm "${TESTED_BINARY:-target/release/corelog}")
 KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
@@ -87,6 +88,7 @@ long_parts() {
     prometheus:all jmx:clients quotas:all \
     bench:{kafka,agreement} \
     memory:remote-index \
+    machines:{aarch64,linux-6.1} \
     "$SYSTEM_PARTS" \
     fuzz:{differential,jaas,sasl,jks,subject,path,rules,rmi}
 }
@@ -94,7 +96,7 @@ long_parts() {
 # lane PART: parts of one lane never run side by side. They share files or ports, or each fills the CPUs.
 lane() {
   case $1 in
-    sim:* | packages:* | fuzz:* | cluster:upgrade) echo cpu;;
+    sim:* | packages:* | machines:* | fuzz:* | cluster:upgrade) echo cpu;;
     sim) echo sim;;
     year:*) echo it;;
     strimzi:*) echo container;;
@@ -110,8 +112,8 @@ build_compat() { cargo build -q -p compat -p corelog --bin compat --examples; }
 # The binary, and the program whose instructions are counted.
 build_release() { cargo build -q --release -p corelog -p benches --bin corelog --bin pattern; }
 # Those, and the driver of the clients.
-build() {
-  build_compat || return
+build() { build_compat && build_broker; }
+build_broker() {
   if [ -z "${TESTED_BINARY:-}" ]; then
     build_release
   else
@@ -252,7 +254,8 @@ short_part() {
     container) container -k 60_mb -k kerberos -k read_only_root -k apache_two_listeners -k bitnami_sasl_ssl -k apache_image;;
     packages)
       need dpkg-deb dpkg-shlibdeps strip python3 git
-      CORELOG_BIN=$BINARY tests/packages/builders && tests/packages/version;;
+      CORELOG_BIN=$BINARY tests/packages/builders && CORELOG_BIN=$BINARY tests/packages/glibc &&
+        tests/packages/release && tests/packages/version;;
     browser) browser_tests access-changes balancer brokers certificate coordinators nodes search sign-in;;
     cases | answers) need python3; compat "$1";;
     clients | smoke) need python3 node npm go java javac mvn; compat "$1";;
@@ -264,7 +267,7 @@ short_part() {
   esac
 }
 
-needs_binary() { ! has "sim packages memory fuzz" "${1%%:*}"; }
+needs_binary() { ! has "sim packages memory fuzz machines" "${1%%:*}"; }
 
 # long_part GROUP NAME
 long_part() {
@@ -273,6 +276,9 @@ long_part() {
     fuzz) need c++;;
     it | year | container | browser) build || return;;
     appliance) need qemu-system-x86_64 apt-get cpio depmod mcopy mkfs.fat sfdisk xz zstd; build || return;;
+    machines)
+      [ "$(uname -m)" = x86_64 ] || skip needs an x86-64 host
+      need python3 kcat; build_broker || return;;
     suites) need python3 go cc c++ make java javac mvn ip; build || return;;
     clients | smoke) need python3 node npm go java javac mvn; build || return;;
     system)
@@ -376,6 +382,21 @@ long_part() {
       APPLIANCE_BIN=${BINARY%/*}/appliance CORELOG_BIN=$BINARY \
         cargo_test -p appliance -p corelog --test qemu -- --nocapture --test-threads 1 "$@";;
     memory:remote-index) REMOTE_SEGMENTS=1000000 cargo_test -p storage -p corelog --test remote_memory -- --nocapture;;
+    machines:aarch64)
+      need aarch64-linux-gnu-gcc qemu-aarch64 ip
+      [ -e /usr/aarch64-linux-gnu/include/stdio.h ] || skip needs libc6-dev-arm64-cross
+      [ -d "$(rustc --print target-libdir --target aarch64-unknown-linux-gnu)" ] || command -v micromamba > /dev/null ||
+        skip "needs 'rustup target add aarch64-unknown-linux-gnu', or micromamba"
+      unshare --user --map-root-user --mount mount -t binfmt_misc none /proc/sys/fs/binfmt_misc 2> /dev/null ||
+        skip needs user namespaces and Linux 6.7
+      local cross
+      cross=$(tests/machines/build-aarch64) && CORELOG_BIN=$cross tests/packages/glibc &&
+        tests/machines/aarch64.py "$cross" "$BINARY";;
+    machines:linux-6.1)
+      need qemu-system-x86_64 apt-get busybox cpio strip mkfs.xfs mkfs.ext4
+      local kernel
+      kernel=$(tests/machines/fetch-linux) || skip "needs Debian 12's kernel"
+      tests/machines/linux.py "$BINARY" "$kernel";;
     fuzz:differential) cargo_test -p differential -p corelog --test codec;;
     fuzz:*) count FUZZ_SECONDS 300 1200; fuzz "$2";;
     bench:kafka) compat bench;;

@@ -35,6 +35,8 @@ debian_package() {
     systemd-analyze) echo systemd;;
     man) echo man-db;;
     aarch64-linux-gnu-gcc) echo gcc-aarch64-linux-gnu;;
+    qemu-aarch64) echo qemu-user;;
+    mkfs.xfs) echo xfsprogs;;
     musl-gcc) echo musl-tools;;
     cargo | cargo-deny | rustup | helm | etcd | kube-apiserver | weed | apt-get | */*) ;;
     *) echo "$1";;

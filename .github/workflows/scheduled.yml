@@ -46,7 +46,7 @@ jobs:
         with:
           fetch-depth: 0
       - name: Install what only long parts need
-        run: sudo apt-get update -q && sudo apt-get install -q -y gcc-aarch64-linux-gnu musl-tools iptables libkrb5-dev
+        run: sudo apt-get update -q && sudo apt-get install -q -y gcc-aarch64-linux-gnu qemu-user musl-tools iptables libkrb5-dev
       - if: contains(matrix.arguments, 'system:')
         uses: actions/setup-python@v5
         with:
