@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use protocol::{ApiKey, Now};
+use protocol::{ApiKey, BrokerId, Now};
 use raft::message::{Request, Response, code};
 use raft::wire::{decode_response, encode_request, key_and_version};
 use raft::{CallToken, RaftEvent};
@@ -17,6 +17,7 @@ use crate::messages::peer::{Address, Peer, PeerError, PeerRequest};
 /// A Raft request in flight.
 pub(super) struct Call {
     call: CallToken,
+    to: BrokerId,
     key: ApiKey,
     version: i16,
 }
@@ -47,10 +48,22 @@ impl Quorum {
         self.counts.requests += 1;
         self.counts.request_bytes += body.len() as u64;
         let token = self.node.token(Issuer::Quorum);
-        self.calls.insert(token, Call { call, key, version });
+        self.calls.insert(token, Call { call, to: to.id, key, version });
         let peer = Peer::Voter(Arc::new(Address { host: to.host, port: to.port }));
         let request = PeerRequest { key: key.code(), version, body: body.into(), client: None };
         effects.push(Effect::PeerRequest { token, peer, request: Box::new(request) });
+    }
+
+    /// Raft would wait for its fetch timeout if the address of a dead leader is gone before the next Fetch.
+    pub(super) fn maybe_fail_calls_to_exited_leader(&mut self, now: Now) {
+        let (Some((id, is_reported)), Some(running)) = (self.probes.unreported_leader(), &mut self.running)
+        else {
+            return;
+        };
+        for Call { call, .. } in self.calls.values().filter(|it| it.to == id && it.key == ApiKey::Fetch) {
+            *is_reported = true;
+            running.raft.handle(now, RaftEvent::Unreachable { call: *call }, &mut self.raft_effects);
+        }
     }
 
     /// Handles the response to one of this core's own requests.
@@ -64,12 +77,16 @@ impl Quorum {
         if self.diskless.as_ref().is_some_and(|diskless| diskless.awaits(token)) {
             return self.on_diskless_response(now, result, effects);
         }
-        let Some(Call { call, key, version }) = self.calls.remove(&token) else {
+        let Some(Call { call, to, key, version }) = self.calls.remove(&token) else {
             return self.registration.on_peer_response(now.mono, token);
         };
         if let Ok(body) = &result {
             self.counts.responses += 1;
             self.counts.response_bytes += body.len() as u64;
+            self.probes.on_response(to);
+        } else if self.running.as_ref().and_then(|it| it.last_leader_contact).is_some_and(|(id, _)| id == to)
+        {
+            self.probes.on_leader_lost(now.mono, to);
         }
         let listener = &self.identity.raft.listener;
         let event = match result.map(|body| decode_response(key, version, &body, listener)) {

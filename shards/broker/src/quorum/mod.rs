@@ -474,7 +474,7 @@ impl Quorum {
         }
         self.remove_segments(now, effects);
         self.maybe_check_own_log(now, effects);
-        self.probes.tick(now.mono, &mut self.node, effects);
+        self.tick_probes(now, effects);
         if self.registration.retry_at.take_if(|at| *at <= now.mono).is_some() {
             self.maybe_register(now, effects);
         }
@@ -649,6 +649,7 @@ impl Machine for Quorum {
     }
 
     fn finish(&mut self, now: Now, effects: &mut Effects) {
+        self.maybe_fail_calls_to_exited_leader(now);
         // Some effects have waited for the log's I/O to complete.
         self.drive(now, effects);
         self.pump(now, effects);

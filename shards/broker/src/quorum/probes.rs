@@ -12,6 +12,13 @@
 //! - Every probed listener that was ever reached refuses.
 //! - The broker has no open connection on which it has sent a heartbeat or a metadata Fetch.
 //! - After an election, it has had time to find the new controller.
+//!
+//! A container engine removes a dead container's address, often before the election ends, and from then on
+//! nothing refuses. So a standby dials the quorum leader's broker as soon as a request to that leader fails.
+//! If the standby is elected, that refusal counts only if all of these hold too:
+//! - It is recent, and of the same incarnation.
+//! - The node has sent no Raft response, heartbeat or Fetch since, and has accepted no connection.
+//! - It does not accept one more connection after the election.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,13 +38,36 @@ use crate::node::{Identity, Node};
 
 /// The pauses between the dials of one series. A dying process may close its listener last, and Kafka opens
 /// its listeners a moment after it is unfenced.
-const PAUSES_MS: [i64; 5] = [25, 75, 200, 700, 3_000];
+const PAUSES_MS: [i64; 7] = [10, 15, 25, 50, 200, 700, 3_000];
+/// How long a refusal from before the election counts. It covers an election that has to be repeated.
+const REFUSAL_AGE_MS_MAX: i64 = 5_000;
+/// How long a new controller waits for a connection that disproves such a refusal.
+const CONFIRMATION_MS: i64 = 200;
 /// A registration may name any number of listeners.
 const LISTENERS_COUNT_MAX: usize = 8;
 
-/// The brokers of other nodes.
 #[derive(Default)]
-pub(super) struct Probes(BTreeMap<BrokerId, Probe>);
+pub(super) struct Probes {
+    /// The brokers of other nodes.
+    brokers: BTreeMap<BrokerId, Probe>,
+    /// The quorum leader to which a request has failed, until that node is heard from or fenced.
+    lost_leader: Option<(BrokerId, Loss)>,
+}
+
+/// The evidence that a lost quorum leader has exited.
+#[derive(Clone, Copy)]
+enum Loss {
+    Suspected,
+    /// Its broker's listeners last refused `at` this time. `is_reported` says whether Raft knows.
+    Refused {
+        at: Mono,
+        is_reported: bool,
+    },
+    /// This node has been elected since. The wait starts when the last dial is sent.
+    Confirming {
+        until: Option<Mono>,
+    },
+}
 
 /// A kind of request that every live broker keeps sending to the active controller.
 #[derive(Clone, Copy)]
@@ -107,7 +137,8 @@ impl Probe {
 impl Probes {
     pub(super) fn publish(&mut self, now: Mono, identity: &Identity, delta: &Delta) {
         for change in delta.brokers.iter().filter(|change| change.key != identity.id) {
-            let known = self.0.remove(&change.key);
+            let known = self.brokers.remove(&change.key);
+            let lost_leader = self.lost_leader.take_if(|(id, _)| *id == change.key);
             let Some(broker) = &change.after else { continue };
             let addresses = addresses(identity, broker);
             let is_same = |probe: &Probe| {
@@ -119,6 +150,10 @@ impl Probes {
                 contacts: [None; 2],
                 listeners: addresses.into_iter().map(Listener::new).collect(),
             });
+            // A new probe counts as fenced here, so no refusal outlives its incarnation or address.
+            if lost_leader.is_some() && !probe.is_fenced && !broker.fenced {
+                self.lost_leader = lost_leader;
+            }
             probe.is_fenced = broker.fenced;
             for listener in &mut probe.listeners {
                 if broker.fenced {
@@ -127,18 +162,42 @@ impl Probes {
                     listener.start_series(now);
                 }
             }
-            self.0.insert(change.key, probe);
+            self.brokers.insert(change.key, probe);
         }
     }
 
     pub(super) fn on_contact(&mut self, id: BrokerId, contact: Contact, conn: ConnId) {
-        let Some(probe) = self.0.get_mut(&id) else { return };
+        self.on_response(id);
+        let Some(probe) = self.brokers.get_mut(&id) else { return };
         probe.contacts[contact as usize] = Some(conn);
         probe.listeners.iter_mut().filter(|listener| listener.was_reached).for_each(Listener::end_series);
     }
 
+    /// Called when a node has responded to a Raft request.
+    pub(super) fn on_response(&mut self, id: BrokerId) {
+        self.lost_leader.take_if(|(lost, _)| *lost == id);
+    }
+
+    /// Called when a request to the quorum leader has failed. Failed retries start no further series.
+    pub(super) fn on_leader_lost(&mut self, now: Mono, id: BrokerId) {
+        if self.lost_leader.is_none_or(|(lost, _)| lost != id)
+            && let Some(probe) = self.brokers.get_mut(&id)
+        {
+            self.lost_leader = Some((id, Loss::Suspected));
+            probe.suspect(now);
+        }
+    }
+
+    /// The lost leader, if its broker refuses connections and Raft has yet to learn that.
+    pub(super) fn unreported_leader(&mut self) -> Option<(BrokerId, &mut bool)> {
+        match &mut self.lost_leader {
+            Some((id, Loss::Refused { is_reported, .. })) if !*is_reported => Some((*id, is_reported)),
+            _ => None,
+        }
+    }
+
     pub(super) fn on_closed(&mut self, now: Mono, conn: ConnId) {
-        for probe in self.0.values_mut().filter(|probe| probe.contacts.contains(&Some(conn))) {
+        for probe in self.brokers.values_mut().filter(|probe| probe.contacts.contains(&Some(conn))) {
             probe.contacts = probe.contacts.map(|contact| contact.filter(|open| *open != conn));
             if probe.contacts == [None; 2] {
                 probe.suspect(now);
@@ -151,18 +210,35 @@ impl Probes {
     /// controller may have to time out before they look for the new one.
     pub(super) fn on_elected(&mut self, now: Mono, predecessor: Option<BrokerId>, request_timeout_ms: i64) {
         let later = now.after_ms(request_timeout_ms.saturating_mul(3) / 2);
-        for (id, probe) in &mut self.0 {
-            probe.suspect(if Some(*id) == predecessor { now } else { later });
+        self.lost_leader = match self.lost_leader {
+            Some((id, Loss::Refused { at, .. }))
+                if Some(id) == predecessor && now <= at.after_ms(REFUSAL_AGE_MS_MAX) =>
+            {
+                Some((id, Loss::Confirming { until: None }))
+            }
+            _ => None,
+        };
+        for (id, probe) in &mut self.brokers {
+            let is_predecessor = Some(*id) == predecessor;
+            if is_predecessor {
+                // A dial from before the election may hang, and its result would be stale.
+                probe.listeners.iter_mut().filter(|it| it.was_reached).for_each(|it| it.dial = None);
+            }
+            probe.suspect(if is_predecessor { now } else { later });
         }
     }
 
     pub(super) fn deadline(&self) -> Mono {
-        let listeners = self.0.values().flat_map(|probe| &probe.listeners);
-        listeners.filter(|it| it.dial.is_none()).map(|it| it.next).fold(Mono::NEVER, Mono::min)
+        let confirmed_at = match self.lost_leader {
+            Some((_, Loss::Confirming { until })) => until.unwrap_or(Mono(0)),
+            _ => Mono::NEVER,
+        };
+        let listeners = self.brokers.values().flat_map(|probe| &probe.listeners);
+        listeners.filter(|it| it.dial.is_none()).map(|it| it.next).fold(confirmed_at, Mono::min)
     }
 
-    pub(super) fn tick(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
-        let listeners = self.0.values_mut().flat_map(|probe| &mut probe.listeners);
+    fn dial(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
+        let listeners = self.brokers.values_mut().flat_map(|probe| &mut probe.listeners);
         for listener in listeners.filter(|it| it.dial.is_none() && it.next <= now) {
             let token = node.token(Issuer::Quorum);
             listener.dial = Some(token);
@@ -202,6 +278,17 @@ pub(super) fn own_earlier_run(identity: &Identity, image: &Image) -> Option<cont
 }
 
 impl Quorum {
+    pub(super) fn tick_probes(&mut self, now: Now, effects: &mut Effects) {
+        self.probes.dial(now.mono, &mut self.node, effects);
+        if let Some((id, Loss::Confirming { until })) = &mut self.probes.lost_leader
+            && *until.get_or_insert(now.mono.after_ms(CONFIRMATION_MS)) <= now.mono
+        {
+            let id = *id;
+            self.probes.lost_leader = None;
+            self.maybe_fence(now, id, effects);
+        }
+    }
+
     pub(super) fn on_probed(
         &mut self,
         now: Now,
@@ -212,17 +299,36 @@ impl Quorum {
         if let Ok(conn) = result {
             effects.push(Effect::Close { conn });
         }
-        let found = self.probes.0.iter_mut().find_map(|(id, probe)| {
+        let found = self.probes.brokers.iter_mut().find_map(|(id, probe)| {
             let index = probe.listeners.iter().position(|listener| listener.dial == Some(token))?;
             Some((*id, probe, index))
         });
-        let (Some((id, probe, index)), Some(running)) = (found, &mut self.running) else { return };
+        let Some((id, probe, index)) = found else { return };
         let listener = &mut probe.listeners[index];
         (listener.dial, listener.is_refusing) = (None, result == Err(DialError::Refused));
         if result.is_ok() && !std::mem::replace(&mut listener.was_reached, true) {
             listener.end_series();
         }
-        if !probe.is_fenced && probe.has_exited() && running.controller.is_active() {
+        let has_exited = probe.has_exited();
+        if let Some((_, loss)) = self.probes.lost_leader.as_mut().filter(|(lost, _)| *lost == id) {
+            match loss {
+                _ if result.is_ok() => *loss = Loss::Suspected,
+                Loss::Suspected if has_exited => *loss = Loss::Refused { at: now.mono, is_reported: false },
+                Loss::Refused { at, .. } if has_exited => *at = now.mono,
+                _ => {}
+            }
+        }
+        if has_exited {
+            self.maybe_fence(now, id, effects);
+        }
+    }
+
+    fn maybe_fence(&mut self, now: Now, id: BrokerId, effects: &mut Effects) {
+        let (Some(probe), Some(running)) = (self.probes.brokers.get_mut(&id), &mut self.running) else {
+            return;
+        };
+        if !probe.is_fenced && running.controller.is_active() {
+            self.probes.lost_leader.take_if(|(lost, _)| *lost == id);
             probe.listeners.iter_mut().for_each(Listener::end_series);
             let fields = vec![("broker", id.to_string())];
             effects.log(Level::Warn, "broker refuses connections; fencing it", fields);

@@ -4,12 +4,14 @@ use broker::partitions::partition::Role;
 use protocol::{BrokerId, Rng};
 use sim::disk::Crash;
 use sim::node::files::Hold;
+use sim::queue::MS;
 use storage::{Disk, OpenMode, names};
 
 use crate::clients::{Client, KEPT};
 use crate::cluster::Cluster;
 use crate::plan::{Fault, FaultKind, FaultProfile, Plan, Reach, Target, Work};
 use crate::simulation::{self, Simulation};
+use crate::wires::Obstacle;
 
 const SESSION_MS: u64 = 9_000;
 
@@ -161,6 +163,76 @@ fn connection_refused_fences_a_dead_broker_but_not_a_live_broker_behind_a_proxy(
         simulation.pass(8_000);
         assert_eq!(partitions(&simulation), before, "after {kind:?}");
     }
+}
+
+/// Three combined nodes on a quick network, and the active controller among them.
+fn combined_nodes() -> (Simulation, usize) {
+    let mut simulation = Simulation::with_topics(&plan(3, 3, false));
+    simulation.on(|cluster| cluster.net.latency_max = MS / 5);
+    simulation.pass(5_000);
+    let active = simulation.controller();
+    (simulation, active)
+}
+
+const ISOLATED: Reach = Reach { others: 0b111, blocks_inbound: true, blocks_outbound: true, port: None };
+
+impl Simulation {
+    /// Breaks the connections of a node that keeps running, while its broker's listener refuses for a time.
+    fn interrupt_proxy(&mut self, number: usize, for_ms: u64) {
+        self.on(|cluster| cluster.wires.are_proxies_down = true);
+        // Each reset breaks only some connections.
+        (0..20).for_each(|_| self.inflict(number, FaultKind::Reset, 0));
+        self.pass(for_ms);
+        self.on(|cluster| cluster.wires.are_proxies_down = false);
+    }
+
+    fn assert_stays_unfenced(&mut self, number: usize, for_ms: u64) {
+        for _ in 0..for_ms / 20 {
+            self.pass(20);
+            assert!(!self.is_fenced(number));
+        }
+    }
+}
+
+#[test]
+fn a_crashed_active_controller_is_fenced_within_a_second_though_its_address_goes() {
+    // Before the standbys reconnect, before their election, and after it.
+    for address_lasts_ms in [30, 100, 500] {
+        let (mut simulation, active) = combined_nodes();
+        simulation.inflict(active, FaultKind::Crash(Crash::Process, 0), 3_000);
+        simulation.pass(address_lasts_ms);
+        simulation.on(|cluster| {
+            let until = cluster.queue.now() + 2_000 * MS;
+            cluster.wires.obstacles.push((until, Obstacle::Partition(active, ISOLATED)));
+        });
+        simulation.pass(1_000 - address_lasts_ms);
+        assert!(simulation.is_fenced(active), "the address lasted {address_lasts_ms} ms");
+        simulation.settle();
+    }
+}
+
+#[test]
+fn a_refusal_does_not_fence_a_quorum_leader_that_has_responded_since() {
+    let (mut simulation, active) = combined_nodes();
+    // The listener refuses every dial of the series, so only the leader's responses disprove that.
+    simulation.interrupt_proxy(active, 4_500);
+    assert_eq!(simulation.controller(), active);
+    simulation.inflict(active, FaultKind::Partition(ISOLATED), 5_000);
+    simulation.assert_stays_unfenced(active, 4_500);
+    assert_ne!(simulation.controller(), active);
+    simulation.settle();
+}
+
+#[test]
+fn a_refusal_does_not_fence_a_silent_quorum_leader_that_accepts_connections_again() {
+    let (mut simulation, active) = combined_nodes();
+    simulation.inflict(active, FaultKind::Freeze(None), 5_000);
+    // This delays the election until the proxy is back, between two dials of the series.
+    simulation.inflict((active + 1) % 3, FaultKind::Freeze(None), 1_500);
+    simulation.interrupt_proxy(active, 1_300);
+    simulation.assert_stays_unfenced(active, 3_600);
+    assert_ne!(simulation.controller(), active);
+    simulation.settle();
 }
 
 #[test]
