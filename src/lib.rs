@@ -40,6 +40,7 @@ use std::process::ExitCode;
 pub unsafe fn run_command_line() -> ExitCode {
     // SAFETY: no other thread has started.
     unsafe { client::export_kerberos_config() };
+    os::maybe_exit_on_signals();
     let mut args = std::env::args_os().map(|a| a.to_string_lossy().into_owned());
     let name = args.next().unwrap_or_default();
     ExitCode::from(match cli::parse(&name, args) {
@@ -87,7 +88,7 @@ fn run(command: Command) -> u8 {
         Command::Storage(command) => storage_tool::run(&command),
         Command::Tool { name, args } => tool(name, &args),
         Command::LinkTools(dir) => link_tools::run(&dir),
-        Command::Doctor(options) => doctor::run(&options),
+        Command::Doctor(options) => doctor::run(&options, stop::find_node),
         Command::Traffic(options) => traffic::run(&options),
         Command::Generate(output) => generate::run(&output),
     }

@@ -83,6 +83,27 @@ pub fn is_locked(file: &File) -> io::Result<bool> {
     Err(io::Error::last_os_error())
 }
 
+/// The kernel spares process 1, such as a container's command, every signal that has no handler. This makes
+/// it exit on SIGINT, SIGTERM and SIGHUP with the code that a shell reports for any other process. A command
+/// that shuts down cleanly replaces the handler, or blocks the signals.
+pub fn maybe_exit_on_signals() {
+    extern "C" fn exit(signal: libc::c_int) {
+        // SAFETY: `_exit` may be called from a handler.
+        unsafe { libc::_exit(128 + signal) }
+    }
+    if std::process::id() != 1 {
+        return;
+    }
+    for signal in [libc::SIGINT, libc::SIGTERM, libc::SIGHUP] {
+        // SAFETY: the handler is async-signal-safe.
+        unsafe {
+            if libc::signal(signal, exit as *const () as libc::sighandler_t) == libc::SIG_IGN {
+                libc::signal(signal, libc::SIG_IGN);
+            }
+        }
+    }
+}
+
 /// Keeps SIGQUIT pending until [`wait_for_signal`] takes it.
 pub fn block_quit() {
     // SAFETY: a zeroed set is what sigemptyset expects to initialise, and it outlives the calls.

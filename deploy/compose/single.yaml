@@ -14,6 +14,8 @@ services:
       KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: HOST:PLAINTEXT,INTERNAL:PLAINTEXT
       KAFKA_INTER_BROKER_LISTENER_NAME: INTERNAL
       KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS: 0
+      # The web console, at http://localhost:9404/console/. It shows records, so keep that port on 127.0.0.1.
+      KAFKA_CORELOG_CONSOLE_REMOTE: "true"
       # Metrics and health checks without the web console of port 9404.
       KAFKA_CORELOG_METRICS_LISTENER: 0.0.0.0:9405
 volumes:

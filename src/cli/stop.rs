@@ -11,8 +11,9 @@
 use crate::args::{Exit, Reader};
 use crate::cli::{self, Command};
 use crate::node::development;
+use crate::settings::{self, Settings};
 use crate::start::container;
-use crate::{os, output, settings};
+use crate::{os, output};
 use metadata::config::relations::NodeConfig;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -63,7 +64,8 @@ pub fn run(wanted: &StopFilter) -> u8 {
     };
     let mut count = 0;
     let mut code = 0;
-    for process in running(&own).into_iter().filter(|process| process.is_wanted(wanted)) {
+    for process in running(|node| own.may_stop(node)).into_iter().filter(|process| process.is_wanted(wanted))
+    {
         count += 1;
         if let Err(e) = os::terminate(process.pid) {
             output::print_error(&format!("corelog: process {}: {e}", process.pid));
@@ -88,6 +90,16 @@ pub fn run(wanted: &StopFilter) -> u8 {
     code
 }
 
+/// The settings and the working directory of a node that has this process's root directory: the one with
+/// `pid`, or else the only one. `None` also if they cannot be read.
+pub fn find_node(pid: Option<u32>) -> Option<(Settings, PathBuf)> {
+    let (own, _) = read_process("self")?;
+    let mut nodes = running(|node| own.root == node.root && own.file.file_name() == node.file.file_name());
+    nodes.retain(|node| pid.is_none_or(|pid| node.pid as u32 == pid));
+    let [node] = &nodes[..] else { return None };
+    Some((node.settings()?, node.folder.clone()))
+}
+
 struct Process {
     pid: i32,
     /// The working directory.
@@ -104,22 +116,26 @@ impl Process {
         }
     }
 
-    fn is_wanted(&self, wanted: &StopFilter) -> bool {
-        if wanted.node_id.is_none() && wanted.process_role.is_none() {
-            return true;
-        }
+    fn settings(&self) -> Option<Settings> {
         let settings = match &self.command {
             Command::Start { file, options } => {
                 settings::load(&self.folder.join(file).to_string_lossy(), &options.overrides)
             }
             Command::Develop(options) => development::settings(&options.overrides, &self.folder),
             Command::StartFromEnv(args) => {
-                let Ok(environ) = std::fs::read(format!("/proc/{}/environ", self.pid)) else { return false };
+                let environ = std::fs::read(format!("/proc/{}/environ", self.pid)).ok()?;
                 container::load(args, &self.folder, &String::from_utf8_lossy(&environ))
             }
-            _ => return false,
+            _ => return None,
         };
-        let Ok(settings) = settings else { return false };
+        settings.ok()
+    }
+
+    fn is_wanted(&self, wanted: &StopFilter) -> bool {
+        if wanted.node_id.is_none() && wanted.process_role.is_none() {
+            return true;
+        }
+        let Some(settings) = self.settings() else { return false };
         let node = &settings.config.node;
         match (&wanted.node_id, &wanted.process_role) {
             (Some(id), _) => *id == node.id.to_string(),
@@ -138,16 +154,16 @@ fn has_roles(node: &NodeConfig, roles: &str) -> bool {
     })
 }
 
-fn running(own: &Program) -> Vec<Process> {
+fn running(is_eligible: impl Fn(&Program) -> bool) -> Vec<Process> {
     let Ok(entries) = std::fs::read_dir("/proc") else { return Vec::new() };
     let pids = entries.filter_map(|e| e.ok()?.file_name().to_str()?.parse::<i32>().ok());
-    pids.filter(|pid| *pid != std::process::id() as i32).filter_map(|pid| node(pid, own)).collect()
+    pids.filter(|pid| *pid != std::process::id() as i32).filter_map(|pid| node(pid, &is_eligible)).collect()
 }
 
 /// `None` if the process is not a node, or has exited.
-fn node(pid: i32, own: &Program) -> Option<Process> {
+fn node(pid: i32, is_eligible: impl Fn(&Program) -> bool) -> Option<Process> {
     let (program, words) = read_process(&pid.to_string())?;
-    if !own.may_stop(&program) {
+    if !is_eligible(&program) {
         return None;
     }
     let mut words = words.into_iter();

@@ -111,6 +111,7 @@ pub fn parse(words: &[String], is_script: bool) -> Result<(String, StartOptions)
 pub fn run(settings: Result<Settings, String>, options: &StartOptions) -> u8 {
     os::return_large_memory();
     signal::block();
+    container::image::maybe_mark_started();
     if let Err(why) = log::init(options.log_level, options.log_format) {
         output::print_error(&why);
         return 1;

@@ -3,6 +3,7 @@
 
 use super::host::Host;
 use super::{Finding, Node, kernel, table};
+use crate::start::container::image;
 use shards::has_stable_writes;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -31,7 +32,7 @@ pub fn check(host: &Host, node: &Node) -> (Vec<Finding>, BTreeSet<String>) {
             findings.push(Finding::skipped("file-system", "its mount is unknown").about(&subject));
             continue;
         };
-        findings.push(file_system(mount, &real).about(&subject));
+        findings.push(file_system(host, mount, &real).about(&subject));
         findings.extend(mount_options(mount).into_iter().map(|finding| finding.about(&subject)));
         findings
             .extend(appends(host, node, mount, has_several_devices).map(|finding| finding.about(&subject)));
@@ -75,14 +76,17 @@ impl Mount {
     }
 }
 
-fn file_system(mount: &Mount, dir: &Path) -> Finding {
+fn file_system(host: &Host, mount: &Mount, dir: &Path) -> Finding {
     const MOVE: &str = "put the log directory on a local XFS or ext4 file system";
     let finding = Finding::ok("file-system", format!("{} on {}", mount.kind, mount.point.display()));
+    // Nothing cleans a container's temporary directories, and Apache's image has its volume there.
+    let is_cleaned =
+        (dir.starts_with("/tmp") || dir.starts_with("/var/tmp")) && !host.path(image::HEALTH_CHECK).exists();
     match mount.kind.as_str() {
         "tmpfs" | "ramfs" | "rootfs" => {
             finding.fail("It is held in memory, so a reboot loses every record.", MOVE)
         }
-        _ if dir.starts_with("/tmp") || dir.starts_with("/var/tmp") => finding.fail(
+        _ if is_cleaned => finding.fail(
             "The system deletes files in its temporary directories, at boot or by age.",
             "set log.dirs to a permanent directory",
         ),

@@ -17,7 +17,9 @@ mod table;
 mod tests;
 
 use crate::args::{Exit, Reader};
-use crate::{os, output, settings};
+use crate::settings::{self, Settings};
+use crate::start::container;
+use crate::{os, output};
 use host::Host;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -28,7 +30,9 @@ Check this host's limits, file systems and kernel settings
 Usage: corelog doctor [FILE] [OPTIONS]
 
 Prints what to change and why, and changes nothing. FILE is the node's server.properties, for its log directories
-and CPUs. Without FILE or --dir it is /etc/corelog/server.properties; if that is missing, ./data is checked.
+and CPUs. Without FILE or --dir, these are the settings of the node that --pid names, or else of
+/etc/corelog/server.properties, or else of the only running node. If there are none, ./data is checked.
+In the container image, they are those of the container's node.
 
 Options:
   --dir DIR  Check the file system and disks of this directory too; repeatable
@@ -40,6 +44,9 @@ only warnings.
 ";
 
 const PACKAGE_FILE: &str = "/etc/corelog/server.properties";
+
+/// Returns the settings and the working directory of the running node with this pid, or of the only one.
+pub type FindNode = fn(Option<u32>) -> Option<(Settings, PathBuf)>;
 
 #[derive(Debug, Default, PartialEq)]
 pub struct Options {
@@ -144,7 +151,7 @@ pub fn parse(words: &[String]) -> Result<Options, Exit> {
 }
 
 /// Prints the report and returns the exit code.
-pub fn run(options: &Options) -> u8 {
+pub fn run(options: &Options, find_node: FindNode) -> u8 {
     let host = Host {
         root: "/".into(),
         process: options.pid.map_or("self".to_owned(), |pid| pid.to_string()),
@@ -155,7 +162,7 @@ pub fn run(options: &Options) -> u8 {
         Some(pid) if !host.path(&format!("/proc/{pid}")).exists() => {
             Err(format!("there is no process {pid}"))
         }
-        _ => read_node(options),
+        _ => read_node(options, find_node),
     };
     match node {
         Ok(node) => {
@@ -170,18 +177,33 @@ pub fn run(options: &Options) -> u8 {
     }
 }
 
-fn read_node(options: &Options) -> Result<Node, String> {
-    // The installed package's config directory is not readable by other users. They get an error instead of a
-    // report on `./data`.
-    let is_missing = matches!(Path::new(PACKAGE_FILE).try_exists(), Ok(false));
-    let packaged = (options.dirs.is_empty() && !is_missing).then_some(PACKAGE_FILE);
+/// Also returns the base directory of their relative paths.
+fn read_settings(options: &Options, find_node: FindNode) -> Result<Option<(Settings, PathBuf)>, String> {
+    let load = |file| Ok(Some((settings::load(file, &[])?, PathBuf::new())));
+    if let Some(file) = &options.file {
+        load(file.as_str())
+    } else if !options.dirs.is_empty() {
+        Ok(None)
+    } else if let Some(found) = options.pid.and_then(|pid| find_node(Some(pid))) {
+        Ok(Some(found))
+    } else if container::image::is_inside() {
+        find_node(None).map_or_else(container::load_default, Ok).map(Some)
+    } else if matches!(Path::new(PACKAGE_FILE).try_exists(), Ok(false)) {
+        Ok(find_node(options.pid))
+    } else {
+        // The installed package's config directory is not readable by other users. They get an error instead
+        // of a report on `./data`.
+        load(PACKAGE_FILE)
+    }
+}
+
+fn read_node(options: &Options, find_node: FindNode) -> Result<Node, String> {
     let mut node = Node::default();
-    if let Some(file) = options.file.as_deref().or(packaged) {
-        let settings = settings::load(file, &[])?;
+    if let Some((settings, base)) = read_settings(options, find_node)? {
         let wants_epoll = settings.runtime == Some(shards::Runtime::Epoll);
         node = Node {
-            dirs: settings.all_dirs(),
-            log_dirs: settings.config.node.log_dirs.iter().map(PathBuf::from).collect(),
+            dirs: settings.all_dirs().iter().map(|dir| base.join(dir)).collect(),
+            log_dirs: settings.config.node.log_dirs.iter().map(|dir| base.join(dir)).collect(),
             shards: settings.shards,
             cpus: settings.cpus,
             wants_epoll,

@@ -223,6 +223,11 @@ fn file_systems_that_lose_data_are_problems_and_slow_ones_warnings() {
     fake.write(MOUNTS, "1 0 9:0 / / rw,noatime - xfs /dev/md0 rw");
     fake.node.dirs = vec!["/tmp/kraft-combined-logs".into()];
     assert_eq!(fake.summary(), ("problem file-system".to_owned(), 1));
+    // In the image, only a directory there that is no volume is a problem.
+    fake.write(container::image::HEALTH_CHECK, "");
+    assert_eq!(fake.summary(), (String::new(), 0));
+    fake.write(MOUNTS, "1 0 9:0 / / rw,noatime - overlay overlay rw");
+    assert_eq!(fake.summary(), ("problem file-system".to_owned(), 1));
 }
 
 #[test]

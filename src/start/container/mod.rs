@@ -4,11 +4,12 @@
 //! Later sources win: defaults, a mounted `server.properties`, variables, `--override`.
 //!
 //! Invariants:
-//! - a start writes nothing outside the log dirs, so the root file system may be read-only;
+//! - a start needs to write nothing outside the log dirs, so the root file system may be read-only;
 //! - no note or error quotes a password.
 
 mod defaults;
 mod files;
+pub mod image;
 mod secrets;
 mod storage;
 #[cfg(test)]
@@ -96,7 +97,7 @@ pub fn run(mut args: Args) -> u8 {
             .map_or(1, |()| 0);
     }
     if args.uses_own_file() {
-        if std::env::current_dir().is_ok_and(|dir| dir == Path::new("/")) {
+        if is_in("/") || is_in(image::HOME) {
             let _ = std::env::set_current_dir(OWN_HOME);
         }
         let settings = settings::load(OWN_FILE, &args.options.overrides);
@@ -118,8 +119,26 @@ pub fn load(args: &Args, dir: &Path, environ: &str) -> Result<Settings, String> 
     Draft { root: "/".into(), dir: dir.to_owned(), variables, ..Draft::default() }.resolve(args)
 }
 
+/// The settings and the working directory that the image's command would have with this process's variables.
+pub fn load_default() -> Result<(Settings, PathBuf), String> {
+    let args = Args::default();
+    if args.uses_own_file() {
+        return Ok((settings::load(OWN_FILE, &[])?, OWN_HOME.into()));
+    }
+    let mut draft = Draft::of_process();
+    let settings = draft.resolve(&args)?;
+    Ok((settings, if draft.needs_root() { "/".into() } else { PathBuf::new() }))
+}
+
+fn is_in(dir: &str) -> bool {
+    std::env::current_dir().is_ok_and(|current| current == Path::new(dir))
+}
+
 fn prepare(mut draft: Draft, args: &Args) -> Result<Settings, String> {
     let mut settings = draft.resolve(args)?;
+    if draft.needs_root() {
+        std::env::set_current_dir("/").map_err(|error| format!("/: {error}"))?;
+    }
     // A startup with rejected settings must not persist the cluster id and the SCRAM users.
     settings.check_supported()?;
     storage::maybe_format(&mut draft, &settings)?;
@@ -198,6 +217,10 @@ impl Draft {
         settings.entries = entries;
         settings.java.options = java_options;
         Ok(settings)
+    }
+
+    fn needs_root(&self) -> bool {
+        is_in(image::HOME) && image::names_paths_in_root(&self.props, &self.root, &self.path(image::HOME))
     }
 
     fn path(&self, absolute: &str) -> PathBuf {

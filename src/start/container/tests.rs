@@ -56,6 +56,26 @@ fn ineffective(draft: &Draft) -> Vec<&str> {
 }
 
 #[test]
+fn a_relative_path_moves_the_node_to_the_root_only_if_it_is_there_and_not_in_the_home() {
+    let root = Root::new();
+    root.write("data/x", "").write("both/x", "").write("home/appuser/both/x", "");
+    for (variables, is_in_root) in [
+        ("KAFKA_LOG_DIRS=data", true),
+        ("KAFKA_LOG_DIRS=/a, ./data/new", true),
+        ("KAFKA_METADATA_LOG_DIR=data/metadata", true),
+        ("KAFKA_SSL_KEYSTORE_LOCATION=data/x", true),
+        ("KAFKA_LOG_DIRS=/data", false),
+        ("KAFKA_LOG_DIRS=both", false),
+        ("KAFKA_LOG_DIRS=new", false),
+        ("KAFKA_BROKER_RACK=data", false),
+    ] {
+        let draft = root.resolve(variables);
+        let found = image::names_paths_in_root(&draft.props, &root.0, &draft.path(image::HOME));
+        assert_eq!(found, is_in_root, "{variables}");
+    }
+}
+
+#[test]
 fn a_malformed_endpoint_names_its_own_variable() {
     for (variables, name) in [
         (

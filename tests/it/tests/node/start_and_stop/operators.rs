@@ -96,6 +96,15 @@ fn a_node_of_the_start_script_is_in_the_process_list_as_kafka_is() {
 }
 
 #[test]
+fn doctor_checks_the_log_dirs_of_the_node_that_pid_names() {
+    let node = Node::up("doctor", &[]);
+    let pid = node.pid().expect("it runs").to_string();
+    let output = Command::new(binary()).args(["doctor", "--pid", &pid]).output().expect("it runs");
+    let report = String::from_utf8_lossy(&output.stdout);
+    assert!(report.contains(&format!("file-system of {}:", node.data().display())), "{report}");
+}
+
+#[test]
 fn a_daemon_logs_beside_bin_without_stale_lines_and_ignores_sighup() {
     let node = Node::format("daemon", &[]);
     std::fs::create_dir_all(node.folder().join("kafka/logs")).expect("writable");

@@ -1,10 +1,11 @@
 # shellcheck shell=bash
-# The functions that the init container and the provisioning job of Bitnami's chart call.
+# The functions that the init container and the provisioning job of Bitnami's chart call, and copies of its entry point.
 
 info() { echo "INFO $*" >&2; }
 warn() { echo "WARN $*" >&2; }
 error() { echo "ERROR $*" >&2; }
 debug() { if is_boolean_yes "${BITNAMI_DEBUG:-}"; then echo "DEBUG $*" >&2; fi; }
+print_welcome_page() { :; }
 
 is_boolean_yes() { [[ ${1:-} =~ ^(1|[Yy][Ee][Ss]|[Tt][Rr][Uu][Ee])$ ]]; }
 is_empty_value() { [ -z "${1:-}" ]; }
