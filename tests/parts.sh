@@ -27,12 +27,12 @@ RELEASE_PASS="sim:* cluster:* exchange:* migrate:* soak:* appliance:* bench:* qu
   it:group-crash it:faults it:kills-* it:queue it:balancing it:slow-requests it:accidents
   clients:java clients:librdkafka clients:franz clients:sarama clients:rejections
   cases:slow answers:all smoke:scram transactions:all programs:pipeline programs:streams programs:connect
-  tools:ours tools:cluster container:all strimzi:switch browser:all prometheus:all jmx:clients suites:kgo
+  tools:ours tools:cluster container:* strimzi:switch browser:all prometheus:all jmx:clients suites:kgo
   kafka-tests:own-cluster kafka-tests:own-produce-fetch kafka-tests:own-transactions kafka-tests:own-quorum
   kafka-tests:own-requests kafka-tests:own-groups-848 kafka-tests:tools system:upgrade system:transactions"
 # The weekly workflow runs all other long parts. These need a Debian host, or compare rates, which a shared host distorts.
 # A release makes the builds of packages:pgo itself.
-NOT_WEEKLY="appliance:* bench:* quotas:* packages:debian packages:pgo"
+NOT_WEEKLY="appliance:* bench:* quotas:* packages:debian packages:pgo container:docker"
 # The broker under test. TESTED_BINARY names one that is already built, such as that of the packages.
 BINARY=$(realpath -sm "${TESTED_BINARY:-target/release/corelog}")
 KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
@@ -81,7 +81,7 @@ long_parts() {
     cases:slow answers:all smoke:{all,scram,mtls} transactions:all \
     migrate:{3.6,3.9,4.4} \
     tools:{kafka,ours,cluster} \
-    container:all \
+    container:{all,docker} \
     strimzi:{pod,cluster,switch} \
     browser:{all,scale} \
     prometheus:all jmx:clients quotas:all \
@@ -249,7 +249,7 @@ short_part() {
       [ -z "${IS_DEBUG:-}" ] || use_debug_binary || return
       # `it:limits` has both backends.
       it -- --skip exhaust_its_memory_on_epoll;;
-    container) container -k 60_mb -k kerberos -k read_only_root -k apache_two_listeners -k bitnami_sasl_ssl -k apache_image;;
+    container) container -k 60_mb -k kerberos -k read_only_root -k process_1 -k wrappers_find;;
     packages)
       need dpkg-deb dpkg-shlibdeps strip python3 git
       CORELOG_BIN=$BINARY tests/packages/builders && tests/packages/version;;
@@ -347,6 +347,10 @@ long_part() {
       scripts=("${scripts[@]##*/}")
       compat tools "${scripts[@]%.txt}";;
     tools:* | suites:* | migrate:*) compat "$1" "$2";;
+    container:docker)
+      need dockerd docker docker-compose iptables busybox nc.openbsd ip kcat openssl strip python3 java javac mvn
+      unshare --net --pid --mount --fork true 2> /dev/null || skip needs root and namespaces
+      count DOCKER_KILLS 20 100; CORELOG_BIN=$BINARY tests/container/dockerd/run;;
     container:*) need helm; container;;
     strimzi:*)
       need etcd kube-apiserver

@@ -20,6 +20,9 @@ debian_package() {
     kadmin.local) echo krb5-admin-server;;
     busybox) echo busybox-static;;
     nc.openbsd) echo netcat-openbsd;;
+    docker | dockerd) echo docker.io;;
+    # Debian 12 has only Compose 1.
+    docker-compose) ;;
     ip) echo iproute2;;
     ps) echo procps;;
     dpkg-deb | dpkg-shlibdeps) echo dpkg-dev;;
@@ -90,6 +93,7 @@ fetch_tool() {
         { unpack_debian "$1" "$plugins/libgssapiv2.so" && export SASL_PATH=$TOOLS/debian/$plugins; };;
     weed) fetch_conda "$1" seaweedfs;;
     cargo-deny) fetch_conda "$1" "$1" || cargo install -q --locked --root "$TOOLS" "$1";;
+    docker-compose) fetch_conda "$1" "$1";;
     etcd) fetch_conda "$1" "$1";;
     kube-apiserver) fetch_conda "$1" kubernetes-server;;
     helm) fetch_conda "$1" kubernetes-helm;;

@@ -38,11 +38,18 @@ def wait_until(what, holds):
 
 
 @functools.cache
-def scratch():
-    """Sets up the host on first use, and returns a directory that lasts for the run."""
+def temporary():
+    """A directory that lasts for the run."""
     assert [name for _, name in socket.if_nameindex() if name.startswith(("en", "eth"))] == [], "use tests/container/run"
     path = Path(tempfile.mkdtemp(prefix="corelog-container-"))
     atexit.register(shutil.rmtree, path)
+    return path
+
+
+@functools.cache
+def scratch():
+    """Sets up the host on first use, and returns that directory."""
+    path = temporary()
     Path("/run/netns").mkdir(exist_ok=True)
     sh("mount", "-t", "tmpfs", "tmpfs", "/run/netns")
     sh("ip", "-batch", "-", input="link set lo up\nlink add br0 type bridge\naddr add 192.0.2.1/24 dev br0\nlink set br0 up\n")
@@ -67,7 +74,7 @@ def image(variant=None):
 @functools.cache
 def certificates():
     """A CA and one certificate for every node and client, in the files that the images' conventions name."""
-    path = scratch() / "certificates"
+    path = temporary() / "certificates"
     path.mkdir()
     names = ["localhost", "kafka", "*.events-nodes.streaming.svc.cluster.local", "events.streaming.svc.cluster.local"]
     request = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "3650"]
@@ -161,6 +168,7 @@ class Container:
             "mounts": [
                 {"destination": "/proc", "type": "proc", "source": "proc"},
                 {"destination": "/dev", "type": "tmpfs", "source": "tmpfs", "options": ["mode=755"]},
+                {"destination": "/dev/shm", "type": "tmpfs", "source": "shm", "options": ["mode=1777"]},
                 {"destination": "/sys", "type": "sysfs", "source": "sysfs", "options": ["ro"]},
                 *({"destination": to, "source": str(path), "options": ["bind"]} for to, path in sorted(mounts.items())),
             ],
@@ -203,16 +211,20 @@ class Container:
         self.wait_until(f"the log has {pattern}", lambda: re.search(pattern, self.log()))
 
     def wait_healthy(self, check=None):
-        check = check or json.loads(image()[1]["HEALTHCHECK"].split(" CMD ")[1])
+        check = check or ["corelog-healthcheck"]
         self.wait_until(f"{check} succeeds", lambda: self.exec(*check).returncode == 0)
+
+    def is_healthy(self):
+        """As an engine sees it."""
+        return self.exec(*json.loads(image()[1]["HEALTHCHECK"].split(" CMD ")[1])).returncode == 0
 
     def wait(self):
         code = self.process.wait(TIMEOUT_S)
         self.reader.join()
         return code
 
-    def stop(self):
-        sh(*self.runc, "kill", self.name, image()[1]["STOPSIGNAL"])
+    def stop(self, signal=None):
+        sh(*self.runc, "kill", self.name, signal or image()[1]["STOPSIGNAL"])
         return self.wait()
 
     def remove(self):
@@ -221,22 +233,7 @@ class Container:
         self.process.stdout.close()
 
 
-class Case(unittest.TestCase):
-    def setUp(self):
-        self.dir = Path(tempfile.mkdtemp(dir=scratch()))
-        self.addCleanup(shutil.rmtree, self.dir)
-        (scratch() / "hosts").write_text("127.0.0.1 localhost\n")
-        self.hosts, self.containers = [], []
-
-    def run(self, result=None):
-        """Adds the end of every container's log to a failure."""
-        before = len(result.failures) + len(result.errors)
-        super().run(result)
-        if len(result.failures) + len(result.errors) > before:
-            for container in getattr(self, "containers", []):
-                print(f"\n--- {self.id()}: {container.name}\n{''.join(container.lines[-25:])}")
-        return result
-
+class Clients(unittest.TestCase):
     def kcat(self, bootstrap, properties):
         options = [word for pair in (properties or {}).items() for word in ["-X", "{}={}".format(*pair)]]
         return ["kcat", "-b", bootstrap, *options]
@@ -256,3 +253,20 @@ class Case(unittest.TestCase):
     def assert_rejects(self, bootstrap, properties):
         with self.assertRaisesRegex(AssertionError, "Failed to acquire metadata"):
             sh(*self.kcat(bootstrap, properties), "-L", "-m", 2, cwd=certificates())
+
+
+class Case(Clients):
+    def setUp(self):
+        self.dir = Path(tempfile.mkdtemp(dir=scratch()))
+        self.addCleanup(shutil.rmtree, self.dir)
+        (scratch() / "hosts").write_text("127.0.0.1 localhost\n")
+        self.hosts, self.containers = [], []
+
+    def run(self, result=None):
+        """Adds the end of every container's log to a failure."""
+        before = len(result.failures) + len(result.errors)
+        super().run(result)
+        if len(result.failures) + len(result.errors) > before:
+            for container in getattr(self, "containers", []):
+                print(f"\n--- {self.id()}: {container.name}\n{''.join(container.lines[-25:])}")
+        return result

@@ -1,8 +1,9 @@
-"""The image's size, its volumes across restarts and users, and the start sequences of Testcontainers' Kafka modules."""
+"""The image's size, its volumes across restarts and users, what wrappers and sidecars need, and replays of Testcontainers."""
 
 import re
 import struct
 import subprocess
+import time
 
 from engine import REPOSITORY, TIMEOUT_S, Case, Container, Host, image, sh
 
@@ -20,7 +21,9 @@ class Image(Case):
         mounts = {"/var/lib/kafka/data": self.dir / "data"}
         node = Container(self.host, mounts=mounts, read_only=True)
         node.wait_healthy()
+        self.assertTrue(node.is_healthy())
         self.assertEqual(node.exec("id", "-u").stdout, "1000\n")
+        self.assertIn("file-system of /var/lib/kafka/data:", node.exec("corelog", "doctor").stdout)
         self.produce("localhost:9092", "first")
         self.assertEqual(node.stop(), 0)
         node = Container(self.host, mounts=mounts, read_only=True)
@@ -66,6 +69,56 @@ class Image(Case):
     def test_the_health_check_fails_without_a_node(self):
         self.assertEqual(Container(self.host, ["corelog-healthcheck"]).wait(), 1)
 
+    def test_the_health_check_passes_in_a_sidecar_but_not_where_a_node_has_exited_or_will_start(self) -> None:
+        sh("install", "-m", 755, "/dev/stdin", self.dir / "wrapper", input="#!/bin/sh\n/etc/kafka/docker/run\nsleep 600\n")
+        exited = Container(self.host, ["/wrapper"], {"KAFKA_NUM_PARTITIONS": "many"}, {"/wrapper": self.dir / "wrapper"}, read_only=True)
+        exited.wait_for_log("Invalid value many")
+        waiting = Container(self.host, ["sh", "-c", "echo waiting; sleep 600; /etc/confluent/docker/run"])
+        waiting.wait_for_log("waiting")
+        since = time.monotonic()
+        sidecar = Container(self.host, ["sleep", "600"])
+        sidecar.wait_until("it is healthy", sidecar.is_healthy)
+        self.assertGreater(time.monotonic() - since, 8)
+        self.assertEqual([exited.is_healthy(), waiting.is_healthy()], [False, False])
+        self.assertEqual(sidecar.exec("corelog-healthcheck").returncode, 1)
+
+    def test_a_tool_that_is_process_1_exits_on_a_signal(self) -> None:
+        # Nothing listens on that port, so each keeps retrying.
+        for line, signal, code in [
+            ("kafka-topics.sh --bootstrap-server localhost:9092 --list", "INT", 130),
+            ("corelog cluster status --bootstrap-server localhost:9092", "TERM", 143),
+            ("wait-for-port 9092", "TERM", 143),
+        ]:
+            tool = Container(self.host, line.split())
+            # The kernel drops a signal that comes before the handler. Bit 14 is SIGTERM's.
+            tool.wait_healthy(["sh", "-c", "(( 0x$(sed -n 's/^SigCgt:\\s*//p' /proc/1/status) >> 14 & 1 )) && ! grep -q runc /proc/1/comm"])
+            self.assertEqual(tool.stop(signal), code, line)
+
+    def test_wrappers_find_the_scripts_and_writable_directories_of_the_three_images(self) -> None:
+        script = """
+            for name in bash-config configureDefaults; do . /etc/kafka/docker/$name; done
+            /__cacert_entrypoint.sh /etc/kafka/docker/configure
+            test -x /etc/kafka/docker/launch
+            for name in libbitnami libfs libkafka liblog libos libvalidations kafka-env; do . /opt/bitnami/scripts/$name.sh; done
+            print_welcome_page
+            /opt/bitnami/scripts/kafka/setup.sh
+            kafka_server_conf_set log.dirs /var/lib/kafka/data/edited
+            touch client.properties /var/log/kafka/file /usr/logs/file "$KAFKA_CERTS_DIR/file"
+            ./opt/kafka/bin/kafka-storage.sh random-uuid
+            corelog doctor || true
+        """
+        for user in [1000, 1001]:
+            shell = Container(self.host, ["bash", "-euc", script], user=user)
+            self.assertEqual(shell.wait(), 0, shell.log())
+            self.assertIn("file-system of /var/lib/kafka/data/edited:", shell.log())
+
+    def test_a_relative_log_dir_is_on_a_volume_in_the_root_directory(self) -> None:
+        sh("install", "-d", "-o", 1000, self.dir / "data")
+        node = Container(self.host, env={"KAFKA_LOG_DIRS": "./data/kafka"}, mounts={"/data": self.dir / "data"})
+        node.wait_healthy()
+        self.assertTrue((self.dir / "data/kafka/meta.properties").exists())
+        self.assertIn("file-system of /data/kafka:", node.exec("corelog", "doctor").stdout)
+
     def test_the_live_health_check_needs_no_quorum(self) -> None:
         env = {
             "KAFKA_NODE_ID": 1,
@@ -106,9 +159,12 @@ class Image(Case):
 
 
 class Testcontainers(Case):
-    """A module starts a shell that waits, learns the published port, copies a script in, and waits for a log message."""
+    """A module starts a shell that waits, learns the published port, copies a script in, and waits for a log message.
 
-    def start(self, script, message, is_kraft=True, **more):
+    These replay the modules that `dockerd/test_testcontainers.py` does not run.
+    """
+
+    def start(self, script, message, **more):
         host = Host(self, ["3f2a9c1b7d4e"])
         host.publish(32768, 9093)
         env = {
@@ -121,11 +177,10 @@ class Testcontainers(Case):
             "KAFKA_LOG_FLUSH_INTERVAL_MESSAGES": 2**63 - 1,
             "KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS": 0,
         }
-        if is_kraft:
-            env["KAFKA_LISTENERS"] += ",CONTROLLER://0.0.0.0:9094"
-            env["KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"] += ",CONTROLLER:PLAINTEXT"
-            env |= {"CLUSTER_ID": "4L6g3nShT-eMCtK--X86sw", "KAFKA_NODE_ID": 1, "KAFKA_PROCESS_ROLES": "broker,controller"}
-            env |= {"KAFKA_CONTROLLER_QUORUM_VOTERS": "1@localhost:9094", "KAFKA_CONTROLLER_LISTENER_NAMES": "CONTROLLER"}
+        env["KAFKA_LISTENERS"] += ",CONTROLLER://0.0.0.0:9094"
+        env["KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"] += ",CONTROLLER:PLAINTEXT"
+        env |= {"CLUSTER_ID": "4L6g3nShT-eMCtK--X86sw", "KAFKA_NODE_ID": 1, "KAFKA_PROCESS_ROLES": "broker,controller"}
+        env |= {"KAFKA_CONTROLLER_QUORUM_VOTERS": "1@localhost:9094", "KAFKA_CONTROLLER_LISTENER_NAMES": "CONTROLLER"}
         node = Container(host, ["sh", "-c", "while [ ! -f /start.sh ]; do sleep 0.1; done; /start.sh"], env | more)
         advertised = "export KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:32768,BROKER://$(hostname -i):9092"
         (node.root / "copying").write_text("\n".join(["#!/bin/bash", advertised, *script]))
@@ -133,10 +188,6 @@ class Testcontainers(Case):
         (node.root / "copying").rename(node.root / "start.sh")
         node.wait_for_log(message)
         return node
-
-    def test_apache_image(self):
-        self.start(["/etc/kafka/docker/run"], "Transitioning from RECOVERY to RUNNING")
-        self.assert_serves("localhost:32768")
 
     def test_confluent_image_formatted_by_an_edited_configure_script(self):
         script = [
@@ -161,17 +212,6 @@ class Testcontainers(Case):
         self.start([f"echo '{line}' >> /etc/confluent/docker/configure", "/etc/confluent/docker/run"], "Kafka Server started", **more)
         user = {"sasl.mechanism": "SCRAM-SHA-256", "sasl.username": "app", "sasl.password": "pw"}
         self.assert_serves("localhost:32768", {"security.protocol": "SASL_PLAINTEXT", **user})
-
-    def test_confluent_image_with_embedded_zookeeper(self):
-        script = [
-            "echo 'clientPort=2181' > zookeeper.properties",
-            "zookeeper-server-start zookeeper.properties &",
-            "echo '' > /etc/confluent/docker/ensure",
-            "/etc/confluent/docker/run",
-        ]
-        node = self.start(script, r"\[KafkaServer id=\d+\] started", is_kraft=False, KAFKA_ZOOKEEPER_CONNECT="localhost:2181")
-        node.wait_healthy(["nc", "-z", "localhost", "2181"])
-        self.assert_serves("localhost:32768")
 
     def test_dotnet_module_with_zookeeper_and_voters(self) -> None:
         script = ["unset KAFKA_PROCESS_ROLES KAFKA_CONTROLLER_LISTENER_NAMES", "KAFKA_ADVERTISED_LISTENERS+=,", "/etc/confluent/docker/run"]
