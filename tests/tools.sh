@@ -20,6 +20,9 @@ debian_package() {
     kadmin.local) echo krb5-admin-server;;
     busybox) echo busybox-static;;
     nc.openbsd) echo netcat-openbsd;;
+    docker | dockerd) echo docker.io;;
+    # Debian 12 has only Compose 1.
+    docker-compose) ;;
     ip) echo iproute2;;
     ps) echo procps;;
     dpkg-deb | dpkg-shlibdeps) echo dpkg-dev;;
@@ -35,6 +38,8 @@ debian_package() {
     systemd-analyze) echo systemd;;
     man) echo man-db;;
     aarch64-linux-gnu-gcc) echo gcc-aarch64-linux-gnu;;
+    qemu-aarch64) echo qemu-user;;
+    mkfs.xfs) echo xfsprogs;;
     musl-gcc) echo musl-tools;;
     tinyproxy) echo tinyproxy-bin;;
     minio | azurite-blob) ;;
@@ -102,6 +107,7 @@ fetch_tool() {
     tinyproxy) fetch_debian "$1" "usr/bin/$1";;
     azurite-blob) fetch_npm "$1" azurite@3.37.0;;
     cargo-deny) fetch_conda "$1" "$1" || cargo install -q --locked --root "$TOOLS" "$1";;
+    docker-compose) fetch_conda "$1" "$1";;
     etcd) fetch_conda "$1" "$1";;
     kube-apiserver) fetch_conda "$1" kubernetes-server;;
     helm) fetch_conda "$1" kubernetes-helm;;
