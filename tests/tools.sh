@@ -20,6 +20,9 @@ debian_package() {
     kadmin.local) echo krb5-admin-server;;
     busybox) echo busybox-static;;
     nc.openbsd) echo netcat-openbsd;;
+    docker | dockerd) echo docker.io;;
+    # Debian 12 has only Compose 1.
+    docker-compose) ;;
     ip) echo iproute2;;
     ps) echo procps;;
     dpkg-deb | dpkg-shlibdeps) echo dpkg-dev;;
@@ -36,7 +39,11 @@ debian_package() {
     systemd-analyze) echo systemd;;
     man) echo man-db;;
     aarch64-linux-gnu-gcc) echo gcc-aarch64-linux-gnu;;
+    qemu-aarch64) echo qemu-user;;
+    mkfs.xfs) echo xfsprogs;;
     musl-gcc) echo musl-tools;;
+    tinyproxy) echo tinyproxy-bin;;
+    minio | azurite-blob) ;;
     cargo | cargo-deny | rustup | helm | etcd | kube-apiserver | weed | apt-get | */*) ;;
     *) echo "$1";;
   esac
@@ -87,6 +94,13 @@ fetch_conda() {
   write_launcher "$1" "$prefix/bin/$1"
 }
 
+# fetch_npm NAME PACKAGE
+fetch_npm() {
+  local prefix=$TOOLS/npm/$1
+  [ -x "$prefix/node_modules/.bin/$1" ] || npm install --prefix "$prefix" --ignore-scripts --no-audit --no-fund "$2" || return
+  write_launcher "$1" "$prefix/node_modules/.bin/$1"
+}
+
 fetch_tool() {
   case $1 in
     kcat | shellcheck | kinit | prometheus | vgdb) fetch_debian "$1" "usr/bin/$1";;
@@ -102,7 +116,11 @@ fetch_tool() {
       [ -e "/$plugins/libgssapiv2.so" ] || [ -e /usr/lib64/sasl2/libgssapiv2.so ] ||
         { unpack_debian "$1" "$plugins/libgssapiv2.so" && export SASL_PATH=$TOOLS/debian/$plugins; };;
     weed) fetch_conda "$1" seaweedfs;;
+    minio) fetch_conda "$1" minio-server;;
+    tinyproxy) fetch_debian "$1" "usr/bin/$1";;
+    azurite-blob) fetch_npm "$1" azurite@3.37.0;;
     cargo-deny) fetch_conda "$1" "$1" || cargo install -q --locked --root "$TOOLS" "$1";;
+    docker-compose) fetch_conda "$1" "$1";;
     etcd) fetch_conda "$1" "$1";;
     kube-apiserver) fetch_conda "$1" kubernetes-server;;
     helm) fetch_conda "$1" kubernetes-helm;;
