@@ -66,12 +66,6 @@ pub struct Proxies {
     pub variables: BTreeMap<String, String>,
 }
 
-/// The proxy for `url` under this process's environment; `None` to connect directly.
-#[must_use]
-pub fn for_url(rules: Rules, url: &str) -> Option<Proxy> {
-    Proxies::of_process().for_url(rules, url)
-}
-
 /// Whether a system property is one of those that choose an HTTP proxy.
 #[must_use]
 pub fn is_property(name: &str) -> bool {
