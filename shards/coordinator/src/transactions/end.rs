@@ -116,6 +116,11 @@ impl Transaction {
         }
         match (self.state, request.committed) {
             (State::CompleteCommit, true) | (State::CompleteAbort, false) if is_retry => Ok(Plan::Ended),
+            // The coordinator has aborted it, as after a timeout. Clients recover from this error, while
+            // Kafka 4.4's INVALID_TXN_STATE is fatal (KAFKA-20785).
+            (State::CompleteAbort, true) if is_retry && !self.is_ended_by_producer => {
+                Err(ErrorCode::ProducerFenced)
+            }
             (State::Ongoing, _) => self.plan_decision(world, request.committed),
             // Aborting an empty transaction is allowed, since the producer cannot know whether any of its
             // Produce requests started the transaction.

@@ -46,6 +46,8 @@ pub struct Transaction {
     pub producer_epoch: ProducerEpoch,
     /// The epoch before the last bump. As in Kafka, it is not stored in the log.
     pub last_producer_epoch: ProducerEpoch,
+    /// The producer's own EndTxn decided the last transaction. It is not stored in the log.
+    pub is_ended_by_producer: bool,
     pub timeout_ms: i32,
     /// The transaction's partitions; once it is prepared, only those that still lack their marker.
     pub partitions: BTreeMap<String, BTreeSet<i32>>,
@@ -109,6 +111,7 @@ impl Transaction {
             next_producer_id: ProducerId::NONE,
             producer_epoch: ProducerEpoch::NONE,
             last_producer_epoch: ProducerEpoch::NONE,
+            is_ended_by_producer: false,
             timeout_ms: 0,
             partitions: BTreeMap::new(),
             started: Timestamp::NONE,
@@ -241,7 +244,7 @@ impl Transaction {
             step.last_producer_epoch = self.producer_epoch;
             step.producer_epoch = next(self.producer_epoch);
         }
-        Self { version, next_producer_id, ..step }
+        Self { version, next_producer_id, is_ended_by_producer: true, ..step }
     }
 
     /// Moves to PrepareAbort and bumps the epoch, which fences the producer.
@@ -252,7 +255,7 @@ impl Transaction {
             step.producer_epoch = next(self.producer_epoch);
             step.last_producer_epoch = ProducerEpoch::NONE;
         }
-        step
+        Self { is_ended_by_producer: false, ..step }
     }
 
     /// Moves to CompleteCommit or CompleteAbort, after all markers are written.
@@ -287,6 +290,7 @@ impl Transaction {
             next_producer_id: ProducerId(value.next_producer_id),
             producer_epoch: ProducerEpoch(value.producer_epoch),
             last_producer_epoch: ProducerEpoch::NONE,
+            is_ended_by_producer: false,
             timeout_ms: value.transaction_timeout_ms,
             partitions,
             started: Timestamp(value.transaction_start_timestamp_ms),

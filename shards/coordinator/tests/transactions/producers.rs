@@ -32,7 +32,7 @@ fn init_producer_id_fences_the_previous_producer() {
             a add x t:1
               a: t:1 PRODUCER_FENCED
             a commit x
-              a: INVALID_TXN_STATE
+              a: PRODUCER_FENCED
             b init x
               write x Empty 1000/2
               b: 1000/2
@@ -288,6 +288,30 @@ fn fencing_an_exhausted_producer_id_aborts_with_the_maximum_producer_epoch() {
         b init x
           write x Empty 1000/1
           b: 1000/1
+    "#]],
+    );
+}
+
+#[test]
+fn commit_after_a_timeout_that_rotates_the_producer_id_is_fenced() {
+    let script = "a add x t:0 producer=7 epoch=32766
+         wait 100000
+         a commit x producer=7 epoch=32766";
+    check_with(
+        32_766,
+        2,
+        script,
+        &expect![[r#"
+        restart
+        a add x t:0 producer=7 epoch=32766
+          write x Ongoing 7/32766 t:0
+          a: t:0 NONE
+        wait 100000
+          write x PrepareAbort 7/32767 t:0 next 1000
+          owe t:0 the abort of 7/32767 v=2
+          write x CompleteAbort 1000/0 was 7
+        a commit x producer=7 epoch=32766
+          a: PRODUCER_FENCED
     "#]],
     );
 }

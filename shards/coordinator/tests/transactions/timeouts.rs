@@ -30,7 +30,7 @@ fn transaction_is_aborted_after_its_timeout() {
             a add x t:1
               a: t:1 PRODUCER_FENCED
             a commit x
-              a: INVALID_TXN_STATE
+              a: PRODUCER_FENCED
             a abort x
               a: 1000/1
             a add x t:1
@@ -68,6 +68,31 @@ fn timeout_fences_a_producer_before_transaction_version_2() {
               a: 1000/2
         "#]],
     );
+}
+
+/// KAFKA-20785. A commit with the current epoch has no transaction, and stays invalid.
+#[test]
+fn commit_after_a_timeout_is_fenced_in_every_version_and_after_a_restart() {
+    for transaction_version in [0, 1, 2] {
+        let mut host = crate::script::Host::new();
+        host.settings.version = transaction_version;
+        // The producer has ended its previous transaction itself.
+        for line in ["a init x timeout=1000", "a add x t:0", "a abort x", "a add x t:0", "wait 20000"] {
+            host.run(line);
+        }
+        for _ in 0..2 {
+            for (request, error) in [
+                ("v=1", "INVALID_PRODUCER_EPOCH"),
+                ("v=4", "PRODUCER_FENCED"),
+                ("v=5", "PRODUCER_FENCED"),
+                ("v=5 epoch=2", "INVALID_TXN_STATE"),
+            ] {
+                host.run(&format!("a commit x {request}"));
+                assert!(host.text.ends_with(&format!("a: {error}\n")), "{}", host.text);
+            }
+            host.run("restart");
+        }
+    }
 }
 
 /// KIP-939. As in Kafka 4.4, a new producer cannot keep the prepared transaction.
