@@ -63,6 +63,7 @@ struct Produce {
     requester: Requester,
     /// The batch is a transaction marker.
     is_marker: bool,
+    is_idempotent: bool,
     /// Exclusive.
     end: Offset,
     base: Offset,
@@ -245,6 +246,7 @@ impl Partition {
                 return self.await_original(Produce {
                     requester,
                     is_marker: false,
+                    is_idempotent: true,
                     end: seen.last_offset.plus(1),
                     base: seen.first_offset(),
                     log_append_time: seen.timestamp,
@@ -267,6 +269,7 @@ impl Partition {
         let produce = Produce {
             requester,
             is_marker: false,
+            is_idempotent: info.producer_id.0 >= 0,
             end,
             base,
             log_append_time,
@@ -325,6 +328,7 @@ impl Partition {
         let waiting = Produce {
             requester,
             is_marker: true,
+            is_idempotent: true,
             end,
             base,
             log_append_time,

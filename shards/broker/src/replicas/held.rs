@@ -83,7 +83,7 @@ impl EpochQueries {
                     log_start: Offset(entry.log_start_offset),
                     hw: Offset(entry.high_watermark),
                 };
-                turn.partitions.on_leader_log(turn.now.mono, turn.node, key, *epoch, &log);
+                turn.partitions.on_leader_log(turn.node, key, *epoch, &log);
             }
         }
         true

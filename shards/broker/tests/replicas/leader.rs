@@ -313,8 +313,6 @@ fn pending_requests_get_the_new_leader_after_a_leader_change() {
     let (sent, deletion) = (produce(&mut rig, 0), delete_records(&mut rig, 0));
     rig.apply(&[partition_in(6, 1, 0, &[1, 2, 3], &[1, 2, 3], 2)]);
     assert_eq!(deleted(&mut rig, deletion), Some((6, -1)));
-    // The new leader does not report whether it has the batch.
-    rig.pass(10_500);
     let response = rig.take_response(sent).expect("it is answered");
     let (entry, at) = (&response.responses[0].partition_responses[0], &response.node_endpoints[0]);
     assert_eq!(

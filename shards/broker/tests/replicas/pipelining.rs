@@ -140,36 +140,49 @@ fn produces_are_pipelined_with_idempotence_or_acks_1_or_one_replica() {
     }
 }
 
+/// A later error would let the producer's next records overtake the retry at the new leader.
 #[test]
-fn a_replaced_leader_acknowledges_the_produce_without_idempotence_that_it_has_written() {
-    let mut pair = behind_a_paused_follower();
-    let sent = without_idempotence(&mut pair.one, -1);
-    pair.pass(100);
-    pair.apply(&[partition_in(7, 1, 0, &ALL, &[1, 2], 2)]);
-    pair.pass(1_000);
-    assert_eq!(responses(&mut pair.one, &sent), "0@0 6@-1 6@-1 6@-1");
-    assert_eq!(batches_count(&pair.two), 1);
+fn a_replaced_leader_fails_acks_all_without_idempotence_at_once() {
+    // An election, and a reassignment that removes the leader.
+    for replicas in [&ALL[..], &[2, 3]] {
+        let mut rig = broker_of(1, Shape::with(&[]), &ALL, 1);
+        let sent = without_idempotence(&mut rig, -1);
+        assert_eq!((responses(&mut rig, &sent).as_str(), batches_count(&rig)), ("", 1));
+        rig.apply(&[partition_in(6, 1, 0, replicas, replicas, 2)]);
+        assert_eq!(responses(&mut rig, &sent), "6@-1 6@-1 6@-1 6@-1", "{replicas:?}");
+    }
+}
+
+/// An error would duplicate all four.
+#[test]
+fn a_replaced_leader_holds_the_produces_with_acks_1_that_wait_for_a_sync() {
+    let mut rig = broker_of(1, Shape::with(&[]), &ALL, 1);
+    rig.apply(&[set("flush.messages", "1")]);
+    send(&mut rig, 0, 1, BatchBuilder::new(Offset(0)), &["creates the segment"]);
+    rig.hold().syncs = true;
+    let sent = without_idempotence(&mut rig, 1);
+    rig.apply(&[partition_in(6, 1, 0, &ALL, &ALL, 2)]);
+    report(&mut rig, (5, 5), 0, 5);
+    assert_eq!(responses(&mut rig, &sent), "0@1 0@2 0@3 0@4");
 }
 
 #[test]
-fn produces_wait_under_min_isr_and_time_out_one_after_the_other() {
+fn produces_wait_under_min_isr_until_the_isr_suffices() {
+    let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 1);
+    let sent = pipeline(&mut rig, 2, 1_000);
+    rig.apply(&[set("min.insync.replicas", "2"), isr(&[1])]);
+    rig.pass(900);
+    assert_eq!(responses(&mut rig, &sent), "");
+    rig.apply(&[set("min.insync.replicas", "1")]);
+    assert_eq!(responses(&mut rig, &sent), "0@0 0@1");
+}
+
+#[test]
+fn a_pipeline_under_min_isr_blocks_its_connection_for_one_timeout() {
     let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 1);
     let sent = pipeline(&mut rig, 4, 1_000);
     rig.apply(&[set("min.insync.replicas", "2"), isr(&[1])]);
-    for (ms, expected) in [(900, ""), (200, "7@0"), (800, ""), (200, "7@1")] {
-        rig.pass(ms);
-        assert_eq!(responses(&mut rig, &sent), expected);
-    }
-    rig.apply(&[set("min.insync.replicas", "1")]);
-    assert_eq!(responses(&mut rig, &sent), "0@2 0@3");
-}
-
-#[test]
-fn a_pipeline_under_min_isr_blocks_its_connection_for_three_timeouts_at_most() {
-    let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 1);
-    let sent = pipeline(&mut rig, 6, 1_000);
-    rig.apply(&[set("min.insync.replicas", "2"), isr(&[1])]);
-    for (ms, expected) in [(2_900, "7@0 7@1"), (200, "7@2 7@3 7@4 7@5")] {
+    for (ms, expected) in [(900, ""), (200, "7@0 7@1 7@2 7@3")] {
         rig.pass(ms);
         assert_eq!(responses(&mut rig, &sent), expected);
     }
@@ -185,7 +198,7 @@ fn a_replaced_leader_acknowledges_the_batches_that_its_successor_commits() {
         pair.disconnect();
         sent.extend(pipeline(&mut pair.one, 1, 30_000));
         pair.apply(&[partition_in(7, 1, 0, replicas, replicas, 2)]);
-        pair.pass(12_000);
+        pair.pass(1_500);
         assert_eq!(responses(&mut pair.one, &sent), "6@-1", "only the last was not replicated");
         pair.apply(&[isr(&[2])]);
         pair.pass(300);
@@ -212,22 +225,22 @@ fn a_replaced_leader_acknowledges_nothing_without_proof() {
 }
 
 #[test]
-fn held_produces_fail_at_their_timeout_or_without_a_leader_that_responds() {
+fn held_produces_fail_after_two_seconds_or_without_a_leader() {
     const FAILED: &str = "6@-1 6@-1 6@-1";
-    let (mut rig, sent) = replaced(400);
-    for expected in ["", FAILED] {
-        report(&mut rig, (5, 3), 0, 0);
+    // The new leader has the batches, but its high watermark stands still.
+    let (mut rig, sent) = replaced(30_000);
+    (0..7).for_each(|_| report(&mut rig, (5, 3), 0, 0));
+    assert_eq!(responses(&mut rig, &sent), "");
+    rig.pass(300);
+    assert_eq!(responses(&mut rig, &sent), FAILED);
+
+    // The new leader is silent.
+    let (mut rig, sent) = replaced(30_000);
+    for (ms, expected) in [(1_900, ""), (200, FAILED)] {
+        rig.pass(ms);
         assert_eq!(responses(&mut rig, &sent), expected);
     }
-
-    for (timeout_ms, held_ms) in [(30_000, 9_800), (5_000, 4_300)] {
-        let (mut rig, sent) = replaced(timeout_ms);
-        for (ms, expected) in [(held_ms, ""), (500, FAILED)] {
-            rig.pass(ms);
-            assert_eq!(responses(&mut rig, &sent), expected, "{timeout_ms}");
-        }
-        assert_eq!(rig.lines("pending produces are unconfirmed"), 1);
-    }
+    assert_eq!(rig.lines("pending produces are unconfirmed"), 1);
 
     let (mut rig, sent) = replaced(30_000);
     rig.apply(&[partition_in(7, 1, 0, &ALL, &[], -1)]);
@@ -236,11 +249,11 @@ fn held_produces_fail_at_their_timeout_or_without_a_leader_that_responds() {
 }
 
 #[test]
-fn a_held_produce_fails_before_its_timeout_while_others_may_wait_longer() {
+fn a_held_produce_fails_at_its_own_timeout_while_others_may_wait_longer() {
     let mut rig = broker_of(1, Shape::with(&[]), &ALL, 1);
-    let [long, short] = [30_000, 3_000].map(|timeout_ms| pipeline(&mut rig, 1, timeout_ms));
+    let [long, short] = [30_000, 1_000].map(|timeout_ms| pipeline(&mut rig, 1, timeout_ms));
     rig.apply(&[partition_in(6, 1, 0, &ALL, &ALL, 2)]);
-    rig.pass(2_900);
+    rig.pass(1_100);
     assert_eq!([&long, &short].map(|sent| responses(&mut rig, sent)), ["", "6@-1"]);
 }
 
@@ -254,7 +267,7 @@ fn a_leader_that_is_elected_again_acknowledges_the_produces_that_it_holds() {
 
 #[test]
 fn a_produce_that_is_committed_just_before_its_deadline_is_acknowledged() {
-    for elected_after_ms in (700..870).step_by(10) {
+    for elected_after_ms in (950..1_000).step_by(7) {
         let (mut rig, sent) = replaced(1_000);
         rig.pass(elected_after_ms);
         rig.apply(&[partition_in(7, 1, 0, &ALL, &[1], 1)]);
@@ -270,7 +283,7 @@ fn a_shutdown_waits_briefly_for_held_produces() {
     report(&mut rig, (5, 3), 0, 2);
     assert_eq!(responses(&mut rig, &sent), "0@0 0@1");
     assert!(rig.read(".kafka_cleanshutdown").is_none());
-    rig.pass(3_000);
+    rig.pass(1_800);
     assert_eq!(responses(&mut rig, &sent), "6@-1");
     assert!(rig.read(".kafka_cleanshutdown").is_some());
 }

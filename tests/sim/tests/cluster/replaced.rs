@@ -1,7 +1,9 @@
-//! A leader is replaced while a frozen follower keeps the Produces of a producer without idempotence pending.
+//! A leader is replaced while a frozen follower keeps Produces pending, with and without idempotence.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use broker::messages::ids::PartitionKey;
-use history::{Violation, on_off};
+use history::{Event, Violation, on_off};
 use protocol::{PartitionIndex, Rng};
 use sim::queue::MS;
 use sim::seeds;
@@ -49,6 +51,8 @@ fn run(seed: u64) -> Report {
         producer = client.number();
         client.produce_without_idempotence()
     });
+    // The replaced leader holds this one's Produce.
+    simulation.add(async |mut client| _ = client.time_writes(0).await);
     simulation.pass(1_000 + rng.below(1_000));
 
     let old = simulation.on(|cluster| cluster.audit.leader_of(KEPT)).expect("it has a leader") as i32;
@@ -85,9 +89,20 @@ fn run(seed: u64) -> Report {
             world.cluster.audit.committed(key, offset).expect("it was read").epoch
         };
         assert_eq!(on_off::judge(&events, producer, epoch_at).violations, [], "M1 in {cause:?}");
-        let mut duplicates = history::check(&events);
-        duplicates.retain(|violation| matches!(violation, Violation::Duplicate { .. }));
-        assert_eq!(duplicates, [], "M3 a replaced leader causes duplicates in {cause:?}");
+        let duplicates = history::check(&events).into_iter().filter_map(|violation| match violation {
+            Violation::Duplicate { value, .. } => Some(value),
+            _ => None,
+        });
+        let duplicates = BTreeSet::from_iter(duplicates);
+        let mut by_partition = BTreeMap::new();
+        for event in &events {
+            if let Event::Write { value, partition, .. } = event
+                && duplicates.contains(value)
+            {
+                let earlier = by_partition.insert(partition, value);
+                assert_eq!(earlier, None, "M3 {value} is a second duplicate of its partition in {cause:?}");
+            }
+        }
         let leader = world.cluster.audit.image.partition(world.expected.ids[0], PartitionIndex(0));
         assert!(leader.is_some_and(|it| it.leader.0 != old), "the leader is replaced in {cause:?}");
     }
@@ -95,6 +110,6 @@ fn run(seed: u64) -> Report {
 }
 
 #[test]
-fn seeded_replaced_leaders_cause_no_duplicates() {
+fn seeded_replaced_leaders_duplicate_one_produce_at_most() {
     crate::sum_up(seeds::run("REPLACED", 3, run));
 }

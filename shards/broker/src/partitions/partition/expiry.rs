@@ -1,18 +1,9 @@
-//! Times out the Produces that wait for replicas.
-//!
-//! Kafka starts a connection's next request, and so its timeout, only after the response to the previous one.
-//! Pipelined requests therefore time out one after the other here too. Otherwise one stall would fail them
-//! all at once.
+//! Times out the Produces that wait for replicas, each at its own deadline.
 
-use protocol::{ErrorCode, Map, Mono};
+use protocol::{ErrorCode, Mono};
 
 use super::{Partition, Responses};
-use crate::messages::ids::RequesterKind;
-use crate::messages::partition::{Acks, ShardResponse};
-
-/// How many of its timeouts a Produce waits at most. Responses leave in order, so the connection's other
-/// partitions wait as long.
-const TIMEOUTS_MAX: i64 = 3;
+use crate::messages::partition::ShardResponse;
 
 impl Partition {
     /// Fails the Produce requests that were not replicated in time. Their batches stay in the log. A request
@@ -25,21 +16,8 @@ impl Partition {
         self.expiry_timer_at = Mono::NEVER;
         let (hw, end) = (self.hw(), self.safe_end());
         let mut produces = std::mem::take(&mut self.produces[1]);
-        let mut timed_out = Map::default();
-        produces.retain_mut(|produce| {
+        produces.retain(|produce| {
             let is_over = produce.deadline <= now && produce.end > hw && produce.end <= end;
-            if let (RequesterKind::Client { conn, sequence }, Acks::All { timeout_ms }) =
-                (produce.requester.kind, produce.acks)
-            {
-                let connection = (produce.requester.core, conn);
-                let timeout_ms = i64::from(timeout_ms.max(0));
-                let latest = produce.written_at.min(now).after_ms(TIMEOUTS_MAX * timeout_ms);
-                if now < latest && timed_out.get(&connection).is_some_and(|earlier| *earlier != sequence) {
-                    produce.deadline = now.after_ms(timeout_ms).min(latest);
-                    return true;
-                }
-                timed_out.extend(is_over.then_some((connection, sequence)));
-            }
             if is_over {
                 let mut response = self.appended_at(produce);
                 if let ShardResponse::Produce { error, .. } | ShardResponse::WriteMarker(error, _) =

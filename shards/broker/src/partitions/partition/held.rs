@@ -1,14 +1,17 @@
-//! The Produces that a replaced leader holds until it knows whether the new leader has their batches.
+//! The pipelined Produces that a replaced leader holds until it knows whether its successor has them.
 //!
-//! An error for a batch that was replicated would make a producer without idempotence store it twice, and an
-//! idempotent one retry all that it has pipelined, which its later batches may have overtaken by then.
+//! An error would make an idempotent producer retry all that it has pipelined, which its later batches may
+//! have overtaken by then, and a producer with `acks=1` store it all twice.
 //! `replicas/held.rs` queries the new leader. The local log plays no part, so it may be truncated, closed or
 //! deleted meanwhile.
+//!
+//! A Produce with `acks=all` and without idempotence is not pipelined, and fails at once, as on Kafka. During
+//! a hold its client would send later records to the new leader, and a retry would be stored after those.
 //!
 //! Invariants:
 //! - A batch is acknowledged only if one response of a leader shows that its log has the batch's leader epoch
 //!   up to the batch's end, and that its high watermark has passed that end.
-//! - Every held Produce gets a response in bounded time, and before the shard reports its logs closed.
+//! - Every held Produce gets a response within [`HOLD_MS_MAX`], and before the shard reports its logs closed.
 
 use std::collections::BTreeMap;
 
@@ -20,29 +23,19 @@ use super::{Partition, Produce};
 use crate::messages::effect::Effects;
 use crate::messages::ids::{PartitionKey, RequesterKind};
 use crate::messages::log::Level;
-use crate::messages::partition::{Progress, ShardResponse};
+use crate::messages::partition::{Acks, Progress, ShardResponse};
 use crate::node::Node;
 use crate::partitions::Partitions;
 
-/// The longest wait for a response of the new leader. A frozen one is replaced within the default
-/// `broker.session.timeout.ms`.
-const SILENCE_MS_MAX: i64 = 10_000;
-/// The longest wait for its high watermark, unless the request times out earlier. A retry would wait as long.
-const HOLD_MS_MAX: i64 = 30_000;
-/// A held Produce fails up to this long before its timeout. Its client would otherwise reconnect, and retry
-/// the requests that are queued behind it too.
-const LEAD_MS_MAX: i64 = 1_000;
-/// The longest that held Produces delay a shutdown.
-const SHUTDOWN_MS_MAX: i64 = 3_000;
-/// The pause between queries grows with the time since the last change of leader.
-const PAUSE_MS_MIN: i64 = 5;
-const PAUSE_MS_MAX: i64 = 200;
+/// Responses leave in order, so the connection's other partitions wait as long, and so does a shutdown.
+const HOLD_MS_MAX: i64 = 2_000;
+/// The pause between queries.
+const PAUSE_MS: i64 = 10;
 
 #[derive(Default)]
 pub struct HeldProduces {
     partitions: BTreeMap<PartitionKey, Held>,
     check_at: Option<Mono>,
-    last_held_at: Mono,
 }
 
 struct Held {
@@ -50,8 +43,6 @@ struct Held {
     produces: Vec<(LeaderEpoch, Produce)>,
     /// For the batches that are not acknowledged.
     error: ErrorCode,
-    /// When all fail unless a leader has responded. `None` before the first check.
-    until: Option<Mono>,
 }
 
 /// Asks a partition's leader where the epoch `epoch` ends in its log.
@@ -87,7 +78,7 @@ impl HeldProduces {
 }
 
 impl Partition {
-    /// Takes the clients' pending Produces that a follower may have fetched, before this broker ceases to
+    /// Takes the clients' pipelined Produces that a follower may have fetched, before this broker ceases to
     /// lead. Markers are left to fail: writing one twice does no harm.
     pub(in crate::partitions) fn hold_produces(&mut self, error: ErrorCode, all: &mut HeldProduces) {
         if self.assignment.replica_count < 2 || bugs::is_injected("KAFKA-9198") {
@@ -96,6 +87,7 @@ impl Partition {
         for queue in &mut self.produces {
             for produce in std::mem::take(queue) {
                 let is_held = !produce.is_marker
+                    && (produce.is_idempotent || produce.acks == Acks::Leader)
                     && produce.end <= self.log.end()
                     && matches!(produce.requester.kind, RequesterKind::Client { .. });
                 let epoch = self.log.epochs().epoch_for(Offset(produce.end.0 - 1));
@@ -103,10 +95,9 @@ impl Partition {
                     queue.push_back(produce);
                     continue;
                 };
-                let new = || Held { produces: Vec::new(), error, until: None };
-                let held = all.partitions.entry(self.key).or_insert_with(new);
+                let held = all.partitions.entry(self.key).or_insert(Held { produces: Vec::new(), error });
                 held.produces.push((epoch, produce));
-                (held.error, held.until) = (error, None);
+                held.error = error;
                 all.check_at = Some(Mono(0));
             }
         }
@@ -122,31 +113,20 @@ impl Partitions {
         effects: &mut Effects,
     ) -> Vec<(PartitionKey, EpochQuery)> {
         let own = self.identity.id;
-        let is_closing = self.are_closing();
         let mut queries = Vec::new();
         for key in Vec::from_iter(self.replication.held.partitions.keys().copied()) {
-            let all = &mut self.replication.held;
-            let Some(held) = all.partitions.get_mut(&key) else { continue };
-            if held.until.is_none() {
-                (held.until, all.last_held_at) = (Some(now.after_ms(SILENCE_MS_MAX)), now);
-                for (_, produce) in &mut held.produces {
-                    let left_ms = produce.deadline.since(now).as_millis() as i64;
-                    produce.deadline =
-                        now.after_ms((left_ms - LEAD_MS_MAX.min(left_ms / 8)).min(HOLD_MS_MAX));
-                }
-            }
-            if is_closing {
-                held.until = held.until.min(Some(now.after_ms(SHUTDOWN_MS_MAX)));
+            let Some(held) = self.replication.held.partitions.get_mut(&key) else { continue };
+            for (_, produce) in &mut held.produces {
+                produce.deadline = produce.deadline.min(now.after_ms(HOLD_MS_MAX));
             }
             let epoch = held.produces[0].0;
-            let is_over = held.until <= Some(now);
             // This broker may have been elected again.
             let own_log = self.leader(node, key).ok().and_then(|(Partition { log, .. }, _)| {
                 let epoch_end = log.end_offset_for_epoch(epoch)?;
                 Some(LeaderLog { epoch_end, log_start: log.log_start(), hw: log.high_watermark() })
             });
-            match (node.image.partition(key.topic, key.partition).filter(|_| !is_over), own_log) {
-                (Some(_), Some(log)) => self.on_leader_log(now, node, key, epoch, &log),
+            match (node.image.partition(key.topic, key.partition), own_log) {
+                (Some(_), Some(log)) => self.on_leader_log(node, key, epoch, &log),
                 (Some(image), None) if image.has_leader() && image.leader != own => {
                     let (leader, leader_epoch) = (image.leader, image.leader_epoch);
                     let is_replica = image.replicas.contains(&own);
@@ -160,21 +140,12 @@ impl Partitions {
             self.fail_held(now, node, key, now, effects);
         }
         let all = &mut self.replication.held;
-        let pause_ms = (now.since(all.last_held_at).as_millis() as i64 / 8).clamp(PAUSE_MS_MIN, PAUSE_MS_MAX);
-        all.check_at = (!all.is_empty()).then(|| now.after_ms(pause_ms));
+        all.check_at = (!all.is_empty()).then(|| now.after_ms(PAUSE_MS));
         queries
     }
 
     /// Decides the held Produces of the leader epoch `epoch` by what a later leader reports about it.
-    pub fn on_leader_log(
-        &mut self,
-        now: Mono,
-        node: &mut Node,
-        key: PartitionKey,
-        epoch: LeaderEpoch,
-        log: &LeaderLog,
-    ) {
-        let is_closing = self.are_closing();
+    pub fn on_leader_log(&mut self, node: &mut Node, key: PartitionKey, epoch: LeaderEpoch, log: &LeaderLog) {
         let Some(held) = self.replication.held.partitions.get_mut(&key) else { return };
         held.produces.retain(|(own_epoch, produce)| {
             // A leader claims that any epoch older than its log ends at its log start offset.
@@ -199,8 +170,6 @@ impl Partitions {
         if held.produces.is_empty() {
             self.replication.held.partitions.remove(&key);
             self.maybe_closed(node);
-        } else if !is_closing {
-            held.until = held.until.map(|_| now.after_ms(SILENCE_MS_MAX));
         }
     }
 
