@@ -1,7 +1,9 @@
 """librdkafka's default producer, which is not idempotent. It prints its history until standard input ends; see README.md.
 
 With `heavy` it is idempotent, and its records are so large that followers fetch them on a separate connection.
-With `fast` it sends 50 records a second, not 20."""
+With `fast` it sends 50 records a second, not 20.
+With `ordered` each partition has a producer with one request in flight. That producer also writes to a single replica on node 1,
+so it learns of a new leader there while the old leader has not responded."""
 
 import sys
 import threading
@@ -15,6 +17,11 @@ IS_HEAVY = sys.argv[2:] == ["heavy"]
 TOPIC, RECORDS_PER_SECOND, RECORD_BYTES = ("heavy", 8, 13_000) if IS_HEAVY else ("plain", 20, 1000)
 if sys.argv[2:] == ["fast"]:
     RECORDS_PER_SECOND = 50
+IS_ORDERED = sys.argv[2:] == ["ordered"]
+if IS_ORDERED:
+    TOPIC = "ordered"
+SINGLE_TOPIC = "single"
+ORDERED = {"max.in.flight.requests.per.connection": 1, "topic.metadata.refresh.interval.ms": 1000, "metadata.max.age.ms": 900_000}
 PARTITIONS, TIMEOUT_S = 6, 120
 COMMON = {"bootstrap.servers": sys.argv[1], "broker.address.family": "v4", "log_level": 0, "reconnect.backoff.max.ms": 500}
 COMMON |= security.librdkafka()
@@ -35,18 +42,22 @@ def on_delivery(error: KafkaError | None, message: Message) -> None:
         tell(f"written {int(message.value())} {message.offset()}")
 
 
-def work(producer: Producer) -> int:
+def work(producers: list[Producer]) -> int:
     """Returns the number of records. Prints `progress` after each round of the partitions, unless records pile up."""
     stdin_reader = threading.Thread(target=sys.stdin.read, daemon=True)
     stdin_reader.start()
     value = 0
     while stdin_reader.is_alive():
         tell(f"write {value} {value % PARTITIONS} 0 -")
+        producer = producers[value % len(producers)]
         producer.produce(TOPIC, value=str(value), partition=value % PARTITIONS, headers=PADDING, on_delivery=on_delivery)
+        if IS_ORDERED:
+            producer.produce(SINGLE_TOPIC, value="", partition=0)
         value += 1
         time.sleep(1 / RECORDS_PER_SECOND)
-        producer.poll(0)
-        if value % PARTITIONS == 0 and len(producer) < PARTITIONS:
+        for producer in producers:
+            producer.poll(0)
+        if value % PARTITIONS == 0 and sum(map(len, producers)) < PARTITIONS:
             tell("progress")
     return value
 
@@ -70,11 +81,14 @@ def drain() -> None:
 def main() -> None:
     admin = AdminClient(COMMON)
     admin.create_topics([NewTopic(TOPIC, PARTITIONS, -1)])[TOPIC].result()
+    if IS_ORDERED:
+        admin.create_topics([NewTopic(SINGLE_TOPIC, 1, replica_assignment=[[1]])])[SINGLE_TOPIC].result()
     del admin
     tell("ready")
-    producer = Producer({**COMMON, "enable.idempotence": IS_HEAVY})
-    count = work(producer)
-    pending = producer.flush(TIMEOUT_S)
+    settings = {**COMMON, "enable.idempotence": IS_HEAVY, **(ORDERED if IS_ORDERED else {})}
+    producers = [Producer(settings) for _ in range(PARTITIONS if IS_ORDERED else 1)]
+    count = work(producers)
+    pending = sum(producer.flush(TIMEOUT_S) for producer in producers)
     drain()
     if pending or failures:
         sys.exit(f"{pending} records are pending, and {len(failures)} failed: {set(failures)}")

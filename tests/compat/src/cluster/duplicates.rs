@@ -1,5 +1,5 @@
-//! Counts the duplicated and failed records of default producers through the same seeded faults, on Kafka and
-//! on Corelog. `on_off` compares Corelog with itself, so it cannot see what pipelining costs.
+//! Counts the duplicated, reordered and failed records of producers through the same seeded faults, on Kafka
+//! and on Corelog. `on_off` compares Corelog with itself, so it cannot see what pipelining costs.
 //!
 //! Each fault is judged by itself, so that an advantage in one hides nothing in another. Most come while a
 //! follower is paused, since requests are then pending however fast a broker is.
@@ -27,9 +27,43 @@ use crate::host::Broker;
 use crate::programs::{ProgramResult, RunningProgram};
 use crate::report::Report;
 
-/// The name of each client, its program, and the program's argument.
-const CLIENTS: [(&str, &str, Option<&str>); 2] =
-    [("librdkafka", "history-plain", Some("fast")), ("Java", "history-default", None)];
+struct Client {
+    name: &'static str,
+    program: &'static str,
+    argument: Option<&'static str>,
+    topic: &'static str,
+    /// It has idempotence, or one request in flight.
+    keeps_order: bool,
+    /// The most duplicates when node 2 loses its partitions: one for each connection without idempotence.
+    handover_duplicates_max: usize,
+}
+
+const CLIENTS: [Client; 3] = [
+    Client {
+        name: "librdkafka",
+        program: "history-plain",
+        argument: Some("fast"),
+        topic: "plain",
+        keeps_order: false,
+        handover_duplicates_max: 1,
+    },
+    Client {
+        name: "ordered",
+        program: "history-plain",
+        argument: Some("ordered"),
+        topic: "ordered",
+        keeps_order: true,
+        handover_duplicates_max: 2,
+    },
+    Client {
+        name: "Java",
+        program: "history-default",
+        argument: None,
+        topic: "default",
+        keeps_order: true,
+        handover_duplicates_max: 0,
+    },
+];
 
 /// The leader of each partition of a client's topic.
 type Leaders = [i32; 6];
@@ -62,13 +96,15 @@ type Phase = Option<(usize, Fault)>;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Counts {
     duplicated: usize,
+    /// Copies that are stored after a later record of their partition.
+    reordered: usize,
     failed: usize,
 }
 
 /// The counts in the order of [`CLIENTS`].
 type Outcome = Vec<BTreeMap<Phase, Counts>>;
 
-/// A cluster under both clients.
+/// A cluster under all clients.
 struct Side {
     clients: Vec<RunningProgram>,
     cluster: Cluster,
@@ -107,15 +143,16 @@ pub fn run() -> u32 {
         );
     }
     let mut report = Report::new("cluster");
-    let title = format!("no more duplicated or failed records than on Kafka, DUPLICATES_SEED={seed}");
+    let title =
+        format!("no more duplicated, reordered or failed records than on Kafka, DUPLICATES_SEED={seed}");
     report.check(&title, || judge("Corelog", &ours));
-    report.check("a leader that Kafka succeeds duplicates nothing", || {
+    report.check("a leader that Kafka succeeds fails no record, and duplicates only as Kafka does", || {
         let handover = Some((runs_count, Fault::Election));
-        let counts = kafka.as_ref()?.iter().map(|client| client.get(&handover).copied());
-        match Vec::from_iter(counts) {
-            counts if counts.iter().all(|it| *it == Some(Counts::default())) => Ok(String::new()),
-            counts => Err(format!("{counts:?}")),
-        }
+        let counts = Vec::from_iter(kafka.as_ref()?.iter().map(|client| client.get(&handover).copied()));
+        let is_right = counts.iter().zip(CLIENTS).all(|(counts, client)| {
+            counts.is_some_and(|it| it.failed == 0 && it.duplicated <= client.handover_duplicates_max)
+        });
+        if is_right { Ok(String::new()) } else { Err(format!("{counts:?}")) }
     });
     report.close()
 }
@@ -136,7 +173,7 @@ fn plan(seed: u64, runs_count: usize) -> Vec<[(Fault, i32); 4]> {
 fn compare(own: &Outcome, kafka: &Outcome, runs_count: usize) -> Result<String, String> {
     let mut worse = Vec::new();
     for fault in [Fault::Pause, Fault::Election, Fault::Stop, Fault::Kill, Fault::PreferredElections] {
-        for (index, (client, ..)) in CLIENTS.into_iter().enumerate() {
+        for (index, Client { name: client, keeps_order, .. }) in CLIENTS.into_iter().enumerate() {
             let mut judge = |what: &str, spread_min: usize, of: fn(&Counts) -> usize| {
                 let [own, kafka] = [own, kafka].map(|side| {
                     Vec::from_iter(
@@ -151,9 +188,12 @@ fn compare(own: &Outcome, kafka: &Outcome, runs_count: usize) -> Result<String, 
                 line
             };
             // On either broker, chance decides whether a fault catches a record in flight.
-            let duplicated = judge("duplicated", 1, |counts| counts.duplicated);
-            let failed = judge("failed", 0, |counts| counts.failed);
-            println!("  {:<18} {client:<10} {duplicated}; {failed}", format!("{fault:?}"));
+            let mut parts = vec![judge("duplicated", 1, |counts| counts.duplicated)];
+            if keeps_order {
+                parts.push(judge("reordered", 1, |counts| counts.reordered));
+            }
+            parts.push(judge("failed", 0, |counts| counts.failed));
+            println!("  {:<18} {client:<10} {}", format!("{fault:?}"), parts.join("; "));
         }
     }
     if worse.is_empty() { Ok(format!("{runs_count} runs")) } else { Err(worse.join("; ")) }
@@ -194,7 +234,7 @@ impl Side {
         }
         await_preferred_leaders(&cluster);
         let brokers = Vec::from_iter(cluster.brokers().iter().map(ToString::to_string)).join(",");
-        let clients = CLIENTS.into_iter().map(|(_, program, argument)| {
+        let clients = CLIENTS.into_iter().map(|Client { program, argument, .. }| {
             let words = Vec::from_iter([brokers.clone()].into_iter().chain(argument.map(str::to_owned)));
             RunningProgram::start(program, &words, &[])
         });
@@ -255,7 +295,8 @@ impl Side {
         let mut connection = self.connect();
         wait_until("all replicas are in sync", || {
             let metadata = connection.metadata(None).expect("node 1 responds");
-            metadata.topics.iter().flat_map(|topic| &topic.partitions).all(|row| row.isr_nodes.len() == 3)
+            let mut rows = metadata.topics.iter().flat_map(|topic| &topic.partitions);
+            rows.all(|row| row.isr_nodes.len() == row.replica_nodes.len())
         });
         self.elect(USUAL_LEADERS);
     }
@@ -269,8 +310,8 @@ impl Side {
             ReassignablePartition { partition_index, replicas: Some(replicas) }
         });
         let partitions = Vec::from_iter(partitions);
-        let topics = ["plain", "default"]
-            .map(|name| ReassignableTopic { name: name.into(), partitions: partitions.clone() });
+        let topics = CLIENTS
+            .map(|client| ReassignableTopic { name: client.topic.into(), partitions: partitions.clone() });
         let reassignment = AlterPartitionReassignmentsRequest { topics: topics.into(), ..Default::default() };
         assert_eq!(connection.call_highest(&reassignment).expect("node 1 responds").error_code, 0);
         let election = ElectLeadersRequest { topic_partitions: None, ..Default::default() };
@@ -278,7 +319,9 @@ impl Side {
             assert_eq!(connection.call_highest(&election).expect("node 1 responds").error_code, 0);
             let metadata = connection.metadata(None).expect("node 1 responds");
             let mut rows = metadata.topics.iter().flat_map(|topic| &topic.partitions);
-            rows.all(|row| row.leader_id == leaders[row.partition_index as usize])
+            rows.all(|row| {
+                row.replica_nodes.len() == 1 || row.leader_id == leaders[row.partition_index as usize]
+            })
         });
     }
 
@@ -290,7 +333,7 @@ impl Side {
     /// Waits until each client has finished a few rounds of the partitions without a backlog.
     fn await_clients(&self) -> Result<(), String> {
         let targets = Vec::from_iter(self.clients.iter().map(|client| client.commits() + 4));
-        for ((client, target), (name, ..)) in self.clients.iter().zip(targets).zip(CLIENTS) {
+        for ((client, target), Client { name, .. }) in self.clients.iter().zip(targets).zip(CLIENTS) {
             poll(CATCH_UP_MAX, || (client.commits() >= target).then_some(())).ok_or_else(|| {
                 format!("{name} stalls in {:?}", self.phases.last().and_then(|(_, it)| *it))
             })?;
@@ -302,14 +345,21 @@ impl Side {
 /// Counts each record in the phase in which it was sent. Losing an acknowledged one is an error.
 fn counts_of(result: &ProgramResult, phases: &[(Instant, Phase)]) -> Result<BTreeMap<Phase, Counts>, String> {
     let (mut sent, mut acknowledged, mut copies) = (Vec::new(), BTreeSet::new(), BTreeMap::new());
+    // A client's values ascend, and each partition is drained in the order of its log.
+    let (mut highest, mut overtaken) = (BTreeMap::new(), BTreeMap::new());
     for (line, at) in result.printed.lines().zip(&result.printed_at) {
         match event(line) {
             Some(Event::Write { value, .. }) => {
                 sent.push((value, phases.iter().rfind(|(from, _)| from <= at).and_then(|(_, phase)| *phase)));
             }
             Some(Event::Written { value, .. }) => _ = acknowledged.insert(value),
-            Some(Event::Drained { records, .. }) => {
-                records.into_iter().for_each(|(_, value)| *copies.entry(value).or_insert(0_usize) += 1);
+            Some(Event::Drained { partition, records }) => {
+                for (_, value) in records {
+                    *copies.entry(value).or_insert(0_usize) += 1;
+                    let highest = highest.entry(partition).or_insert(value);
+                    *overtaken.entry(value).or_insert(0) += usize::from(value < *highest);
+                    *highest = value.max(*highest);
+                }
             }
             _ => {}
         }
@@ -321,6 +371,7 @@ fn counts_of(result: &ProgramResult, phases: &[(Instant, Phase)]) -> Result<BTre
     for (value, phase) in sent {
         let counts = all.entry(phase).or_default();
         counts.duplicated += copies.get(&value).map_or(0, |count| count - 1);
+        counts.reordered += overtaken.get(&value).unwrap_or(&0);
         counts.failed += usize::from(!acknowledged.contains(&value));
     }
     Ok(all)
