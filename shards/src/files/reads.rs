@@ -1,8 +1,10 @@
 //! A core's file reads. Small ones go first, and each uses the cheapest method: the page cache, direct I/O,
 //! or a kernel thread that may block on the disk.
 //!
-//! Invariant: every read produces exactly one event, or one entry of `loaded` if it is for a connection. The
-//! result is short only at the end of the file.
+//! Invariants:
+//! - every read produces exactly one event, or one entry of `loaded` if it is for a connection. The result is
+//!   short only at the end of the file;
+//! - each device has its own queue and its own limit, so a disk that hangs delays no read of another.
 
 use std::collections::VecDeque;
 use std::io;
@@ -35,14 +37,23 @@ pub struct Reads {
     /// Read buffers, which do not count against the request budget.
     buffers: Buffers,
     direct: Direct,
-    small: VecDeque<Read>,
-    large: VecDeque<Read>,
-    in_flight: usize,
+    /// The devices take turns at being first, since they share `LARGE_PER_TURN_MAX`.
+    queues: Vec<Queue>,
+    queued_count: usize,
     /// Results of reads for connections.
     pub loaded: Vec<(ConnId, IoResult<Bytes>)>,
 }
 
-/// The most reads in flight. Further reads are queued.
+/// The reads of one device.
+#[derive(Default)]
+struct Queue {
+    device: u64,
+    small: VecDeque<Read>,
+    large: VecDeque<Read>,
+    in_flight: usize,
+}
+
+/// The most reads in flight per device. Further reads are queued.
 const READS_MAX: usize = 64;
 /// Reads up to this size have priority.
 const SMALL_SIZE_MAX: usize = (16 << 10) + HEADER_BYTES;
@@ -56,38 +67,65 @@ impl Default for Reads {
         Self {
             buffers: Buffers::new(Budget::new(u64::MAX)),
             direct: Direct::default(),
-            small: VecDeque::new(),
-            large: VecDeque::new(),
-            in_flight: 0,
+            queues: Vec::new(),
+            queued_count: 0,
             loaded: Vec::new(),
         }
     }
 }
 
+impl Queue {
+    fn may_start(&self) -> bool {
+        self.in_flight < READS_MAX && !(self.small.is_empty() && self.large.is_empty())
+    }
+
+    /// Takes the next read that may start. `large_count` counts the large ones of this turn.
+    fn pop(&mut self, large_count: &mut usize) -> Option<Read> {
+        if !self.may_start() {
+            return None;
+        }
+        self.small.pop_front().or_else(|| {
+            *large_count += 1;
+            self.large.pop_front_if(|_| *large_count <= LARGE_PER_TURN_MAX)
+        })
+    }
+}
+
 impl Reads {
-    /// Queues a read for [`Reads::start`].
+    /// Queues a read of an open file for [`Reads::start`].
     pub fn take(&mut self, read: Read) {
-        let list = if read.len <= SMALL_SIZE_MAX { &mut self.small } else { &mut self.large };
+        let queue = self.queue_of(disk::device_of(&read.file));
+        let list = if read.len <= SMALL_SIZE_MAX { &mut queue.small } else { &mut queue.large };
         list.push_back(read);
+        self.queued_count += 1;
+    }
+
+    fn queue_of(&mut self, device: u64) -> &mut Queue {
+        match self.queues.iter().position(|queue| queue.device == device) {
+            Some(index) => &mut self.queues[index],
+            None => self.queues.push_mut(Queue { device, ..Queue::default() }),
+        }
     }
 
     /// Starts queued reads. Called once a turn.
     pub fn start<B: Backend>(&mut self, disk: &dyn Disk, backend: &mut B, events: &mut Vec<Event>) {
         self.buffers.collect();
+        if self.is_idle() {
+            return;
+        }
+        self.queues.rotate_left(1);
         let mut large_count = 0;
-        while self.in_flight < READS_MAX {
-            let read = self.small.pop_front().or_else(|| {
-                large_count += 1;
-                if large_count <= LARGE_PER_TURN_MAX { self.large.pop_front() } else { None }
-            });
-            let Some(read) = read else { return };
-            let opened = read.file.get(disk).map(storage::File::raw_fd);
-            match opened.and_then(|fd| fd.ok_or_else(|| io::Error::from_raw_os_error(libc::EBADF))) {
-                Ok(fd) => {
-                    self.in_flight += 1;
-                    self.start_one(read, fd, backend);
+        for index in 0..self.queues.len() {
+            while let Some(read) = self.queues[index].pop(&mut large_count) {
+                self.queued_count -= 1;
+                let opened = read.file.get(disk).map(storage::File::raw_fd);
+                match opened.and_then(|fd| fd.ok_or_else(|| io::Error::from_raw_os_error(libc::EBADF))) {
+                    Ok(fd) => {
+                        self.queues[index].in_flight += 1;
+                        self.start_one(read, fd, backend);
+                    }
+                    Err(error) => self.ended(read.token, read.conn, Err(io_failure(&error)), events),
                 }
-                Err(error) => self.ended(read.token, read.conn, Err(io_failure(&error)), events),
             }
         }
     }
@@ -142,6 +180,7 @@ impl Reads {
         backend: &mut B,
         events: &mut Vec<Event>,
     ) {
+        let device = disk::device_of(&task.file);
         let conn = if let FileOp::Read { conn, .. } = task.op { conn } else { None };
         let result = match task.op {
             FileOp::Direct(direct) => {
@@ -179,7 +218,7 @@ impl Reads {
             _ => return,
         };
         self.ended(task.token, conn, result, events);
-        self.in_flight -= 1;
+        self.queue_of(device).in_flight -= 1;
     }
 
     /// See [`Direct::is_sendable`].
@@ -189,12 +228,12 @@ impl Reads {
 
     /// Whether the next turn has reads to start or results to deliver.
     pub fn has_work(&self) -> bool {
-        (self.in_flight < READS_MAX && !self.is_idle()) || !self.loaded.is_empty()
+        (!self.is_idle() && self.queues.iter().any(Queue::may_start)) || !self.loaded.is_empty()
     }
 
     /// Whether no read is queued.
     pub fn is_idle(&self) -> bool {
-        self.small.is_empty() && self.large.is_empty()
+        self.queued_count == 0
     }
 
     /// Frees idle buffers and descriptors. Called once a turn.

@@ -467,3 +467,33 @@ fn opening_an_existing_file_is_no_progress_of_its_log_dir() {
     assert_eq!(progress, [Some(1); 2]);
     assert_eq!(activity.in_flight_count(Operation::Write), 1);
 }
+
+#[test]
+fn reads_of_a_hung_disk_leave_other_devices_their_slots() {
+    for len in [100, 100_000] {
+        let mut core = Core::new("hung-reads", EXT4);
+        let [hung, healthy] = ["a/0", "b/0"].map(|name| core.file(name));
+        let start_all = |core: &mut Core| {
+            while core.files.has_work() {
+                core.files.start_reads(&mut core.backend, &mut core.events);
+            }
+        };
+        (0..200).for_each(|_| core.files.read(Token::NONE, hung.clone(), 0, len));
+        start_all(&mut core);
+        let in_flight = std::mem::take(&mut core.backend.started);
+        assert_eq!(in_flight.len(), 64);
+        let complete_all = |core: &mut Core| {
+            start_all(core);
+            while !core.backend.started.is_empty() {
+                core.complete();
+                start_all(core);
+            }
+            core.events.len()
+        };
+        (0..100).for_each(|_| core.files.read(Token::NONE, healthy.clone(), 0, len));
+        assert_eq!(complete_all(&mut core), 100);
+        core.backend.started = in_flight;
+        assert_eq!(complete_all(&mut core), 300);
+        assert!(core.files.is_idle());
+    }
+}
