@@ -170,6 +170,7 @@ impl Group {
         for member in self.members.values() {
             let read = |supported: &[u8]| -> Result<Vec<String>, DecodeError> {
                 let mut reader = Reader::new(supported);
+                reader.begin_request();
                 reader.i16()?;
                 let subscription = ConsumerProtocolSubscription::decode(&mut reader, 0)?;
                 Ok(subscription.topics.into_iter().map(Into::into).collect())

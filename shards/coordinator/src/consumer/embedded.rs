@@ -21,15 +21,22 @@ pub fn version(bytes: &[u8]) -> Option<i16> {
 #[must_use]
 pub fn subscription(bytes: &[u8]) -> Option<ConsumerProtocolSubscription<'static>> {
     let version = version(bytes)?;
-    let value = ConsumerProtocolSubscription::decode(&mut Reader::new(&bytes[2..]), version).ok()?;
+    let value = ConsumerProtocolSubscription::decode(&mut body(bytes), version).ok()?;
     Some(value.into_owned())
 }
 
 #[must_use]
 pub fn assignment(bytes: &[u8]) -> Option<ConsumerProtocolAssignment<'static>> {
     let version = version(bytes)?;
-    let value = ConsumerProtocolAssignment::decode(&mut Reader::new(&bytes[2..]), version).ok()?;
+    let value = ConsumerProtocolAssignment::decode(&mut body(bytes), version).ok()?;
     Some(value.into_owned())
+}
+
+/// What follows the version. A client has chosen these bytes, so a request's limit of array elements applies.
+fn body(bytes: &[u8]) -> Reader<'_> {
+    let mut reader = Reader::new(&bytes[2..]);
+    reader.begin_request();
+    reader
 }
 
 /// Encodes an assignment in the member's version, without deleted topics.
