@@ -15,6 +15,7 @@ use security::secret::Secret;
 
 use super::login::{LoginState, Next};
 use super::wire::{self, Sent, Versions};
+use super::wrong_node::Rejections;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{ConnId, CoreId, Issuer, Token};
 use crate::messages::job::{JobQueue, JobResult, LoginStep};
@@ -104,6 +105,7 @@ pub struct Link {
     failures_count: u32,
     /// At least one of those failures was an authentication failure.
     is_rejected: bool,
+    rejections: Rejections,
 }
 
 impl Link {
@@ -121,6 +123,7 @@ impl Link {
             correlation_id: 0,
             failures_count: 0,
             is_rejected: false,
+            rejections: Rejections::default(),
         }
     }
 
@@ -168,7 +171,7 @@ impl Link {
                     self.authenticate(now, node, conn, effects);
                 }
                 State::Idle { conn } => match self.queue.pop_front() {
-                    Some(call) => self.send(now, conn, call, effects),
+                    Some(call) => self.send(now, node, conn, call, effects),
                     // The link only served to check a new voter for AddRaftVoter.
                     None if self.api == ApiKey::ApiVersions => self.disconnect(now, effects),
                     None => break Mono::NEVER,
@@ -196,9 +199,11 @@ impl Link {
                 let from = effects.bytes.len();
                 let sent = wire::put_api_versions(&mut effects.bytes, &self.client_id);
                 effects.send_since(conn, from);
+                self.rejections = Rejections::default();
                 self.state = State::Negotiating { conn, sent, deadline };
             }
             Err(DialError::Refused) => self.fail(now, "connection refused", effects),
+            Err(DialError::Unresolved) => self.fail(now, "the host name does not resolve", effects),
             Err(DialError::Unreachable) => self.fail(now, "no connection", effects),
         }
     }
@@ -226,7 +231,7 @@ impl Link {
             {
                 if let State::InFlight { call, .. } = std::mem::replace(&mut self.state, State::Idle { conn })
                 {
-                    call.respond(result, effects);
+                    self.complete(now, node, call, result, effects);
                 }
                 (self.failures_count, self.is_rejected) = (0, false);
             }
@@ -336,7 +341,7 @@ impl Link {
         }
     }
 
-    fn send(&mut self, now: Mono, conn: ConnId, call: Call, effects: &mut Effects) {
+    fn send(&mut self, now: Mono, node: &mut Node, conn: ConnId, call: Call, effects: &mut Effects) {
         self.correlation_id = self.correlation_id.checked_add(1).unwrap_or(1);
         let (from, out) = (effects.bytes.len(), &mut effects.bytes);
         match wire::put_request(out, &self.versions, self.correlation_id, &self.client_id, &call.request) {
@@ -347,19 +352,38 @@ impl Link {
             }
             None => {
                 effects.bytes.truncate(from);
-                call.respond(Err(PeerError::Unsupported), effects);
+                self.complete(now, node, call, Err(PeerError::Unsupported), effects);
             }
         }
     }
 
+    /// Responds to a call of the idle link. If the node may be the wrong one, the queued requests wait for a
+    /// new connection.
+    fn complete(
+        &mut self,
+        now: Mono,
+        node: &mut Node,
+        call: Call,
+        result: Result<Bytes, PeerError>,
+        effects: &mut Effects,
+    ) {
+        let rejection = self.rejections.on_result(now, &call.request, &result);
+        call.respond(result, effects);
+        let Some((error, conn)) = rejection.zip(self.conn()) else { return };
+        let message = "node keeps rejecting requests; connecting again in case its address has changed";
+        node.log_limiter.log(now, effects, Level::Info, message, || self.fields(("error", error.name())));
+        effects.push(Effect::Close { conn });
+        self.state = State::Down { retry_at: now };
+    }
+
+    fn fields(&self, (name, value): (&'static str, &str)) -> Vec<(&'static str, String)> {
+        let address = format!("{:.255}:{}", self.address.host, self.address.port);
+        vec![("address", address), ("for", self.api.name().to_owned()), (name, value.to_owned())]
+    }
+
     fn fail(&mut self, now: Mono, why: &str, effects: &mut Effects) {
         if self.failures_count == 0 {
-            let fields = vec![
-                ("address", format!("{:.255}:{}", self.address.host, self.address.port)),
-                ("for", self.api.name().to_owned()),
-                ("why", why.to_owned()),
-            ];
-            effects.log(Level::Warn, "connection to node failed", fields);
+            effects.log(Level::Warn, "connection to node failed", self.fields(("why", why)));
         }
         self.failures_count = self.failures_count.saturating_add(1);
         self.disconnect(now.after_ms(RECONNECT_BACKOFF_MS), effects);

@@ -2,12 +2,13 @@
 //!
 //! All messages are encoded in Kafka's protocol, so the peer may be a core of this process, a Corelog node or
 //! a Kafka node. Each request gets one response. `links` routes requests, `link` is one connection, and
-//! `wire` selects the version.
+//! `wire` selects the version. `wrong_node` finds a connection that has reached another node.
 
 mod link;
 pub mod links;
 mod login;
 mod wire;
+mod wrong_node;
 
 use bytes::Bytes;
 use protocol::wire::{DecodeError, EncodeError, Reader};
