@@ -310,9 +310,10 @@ fn setup(parts: &Parts, disk: Arc<dyn Disk>) -> Setup {
     setup.receive_buffer = buffer("socket.receive.buffer.bytes");
     setup.backlog = listeners::backlog(&parts.config);
     setup.backlog_until_ready = fixed.socket_listen_backlog_size;
-    // One request may exceed the memory budget. Its maximum size is therefore subtracted from
-    // `queued.max.request.bytes`, but at most half of that limit.
+    // One request, or those of slow clients, may exceed the memory budget. A request's maximum size is
+    // therefore subtracted from `queued.max.request.bytes`, but between a quarter and half of that limit.
     let allowed = fixed.queued_request_bytes_max();
-    setup.queued_request_bytes_max = allowed.map(|max| max - (max / 2).min(setup.request_size_max as u64));
+    setup.queued_request_bytes_max =
+        allowed.map(|max| max - (setup.request_size_max as u64).clamp(max / 4, max / 2));
     setup
 }

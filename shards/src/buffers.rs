@@ -22,6 +22,8 @@ use bytes::{Bytes, BytesMut};
 pub struct Budget {
     used: AtomicU64,
     limit: AtomicU64,
+    /// How far the frames of slow clients may exceed the limit together.
+    allowance: u64,
     /// Whether a core holds the *overdraft*: the right to read one frame beyond the budget.
     is_overdrawn: AtomicBool,
     /// Cores with connections that wait for memory.
@@ -35,7 +37,13 @@ impl Budget {
     /// A budget of `limit` bytes.
     #[must_use]
     pub fn new(limit: u64) -> Arc<Self> {
+        Self::with_allowance(limit, 0)
+    }
+
+    #[must_use]
+    pub fn with_allowance(limit: u64, allowance: u64) -> Arc<Self> {
         Arc::new(Self {
+            allowance,
             used: AtomicU64::new(0),
             limit: AtomicU64::new(limit),
             is_overdrawn: AtomicBool::new(false),
@@ -212,6 +220,10 @@ impl Buffers {
 
     pub fn is_over_budget(&self) -> bool {
         self.budget.is_over()
+    }
+
+    pub fn is_within_allowance(&self) -> bool {
+        self.budget.used().saturating_sub(self.budget.limit.load(Ordering::Relaxed)) < self.budget.allowance
     }
 
     /// Whether `size` more bytes fit within the budget.

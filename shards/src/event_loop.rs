@@ -19,6 +19,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker::connections::PASS_SIZE_MAX;
 use broker::machine::Machine;
 use broker::messages::effect::Effects;
 use broker::messages::event::Event;
@@ -138,7 +139,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             files: parts.files,
             channels: parts.channels,
             jobs: parts.jobs,
-            dialer: Dialer::new(Arc::clone(&parts.inbox), parts.tls),
+            dialer: Dialer::new(Arc::clone(&parts.inbox), parts.tls, Arc::clone(&parts.notify)),
             remote_store: parts.remote_store,
             notify: parts.notify,
             quorum: parts.quorum,
@@ -356,7 +357,15 @@ impl<M: Machine, B: Backend> Loop<M, B> {
     fn run_passes(&mut self) -> u64 {
         let mut background_ns = 0;
         self.files.take_waited_ns();
-        for _ in 0..PASSES_MAX {
+        let deferred_count = self.sockets.drained_count();
+        let (mut has_resumed, mut has_full_pass) = (false, false);
+        for pass in 0..PASSES_MAX {
+            // Deferred connections get a pass after that of the new requests. So neither kind can use up the
+            // other's limit of response bytes.
+            if !has_resumed && self.sockets.drained_count() > 0 && (pass > 0 || self.events.is_empty()) {
+                has_resumed = true;
+                self.sockets.emit_drained(&mut self.events);
+            }
             if self.lifecycle != Lifecycle::Running {
                 // A stopped state machine gets no more events.
                 self.events.clear();
@@ -381,6 +390,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 Worker::Task(_) => background_ns += took_ns,
             }
             self.end_lap(ended, worker, false);
+            has_full_pass |= self.effects.bytes.len() > PASS_SIZE_MAX;
             self.perform();
             // Effects that can block complete with an event.
             if !self.events.is_empty() {
@@ -397,6 +407,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.sockets.close_all_when_flushed(self.now.mono);
             }
         }
+        self.sockets.schedule.is_storm = has_full_pass && self.sockets.drained_count() > deferred_count;
         background_ns + self.files.take_waited_ns()
     }
 

@@ -100,14 +100,17 @@ impl Inbox {
         self.is_rejecting.load(Ordering::Relaxed)
     }
 
-    /// Also closes the connections that a rejecting core has yet to take.
-    pub fn set_rejecting(&self, is_rejecting: bool) {
+    /// Also closes the connections that a rejecting core has yet to take, and returns their clients.
+    pub fn set_rejecting(&self, is_rejecting: bool) -> Vec<SocketAddr> {
+        let mut clients = Vec::new();
         self.is_rejecting.store(is_rejecting, Ordering::Relaxed);
         for command in self.list.lock().unwrap_or_else(PoisonError::into_inner).iter_mut() {
             if is_rejecting && let Command::Open { listener, address, .. } = *command {
                 *command = Command::Rejected { listener, address };
+                clients.push(address);
             }
         }
+        clients
     }
 
     /// Whether a command is queued.

@@ -35,6 +35,7 @@ use crate::files::background::Background;
 use crate::inbox::Inbox;
 use crate::jobs::{self, Jobs};
 use crate::net::acceptor::{Controls, Host, Load, RejectedConnections};
+use crate::net::close_log::CloseLog;
 use crate::net::dialer;
 use crate::net::sockets::{Releases, SocketLimits, Sockets};
 use crate::setup::{CoreContext, Notice, Runtime, Setup, StartError};
@@ -224,6 +225,9 @@ where
     .map_err(StartError::Thread)?;
     // The acceptor inherits these, and so does every thread that the caller starts later.
     set_affinity(&plan.cpus.services);
+    let budget = setup
+        .queued_request_bytes_max
+        .unwrap_or_else(|| queued_request_bytes_default(setup.shards, crate::memory::available()));
     let shared = Arc::new(Shared {
         plan: plan.clone(),
         hosts: bells
@@ -236,11 +240,7 @@ where
             idle: setup.idle,
             inter_broker: setup.inter_broker,
         }),
-        budget: Budget::new(
-            setup
-                .queued_request_bytes_max
-                .unwrap_or_else(|| queued_request_bytes_default(setup.shards, crate::memory::available())),
-        ),
+        budget: Budget::with_allowance(budget, (setup.request_size_max as u64).clamp(budget / 3, budget)),
         releases: Releases::new(controls.bell.clone()),
         controls: controls.clone(),
         ring,
@@ -434,6 +434,7 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
                 self.limits.clone(),
                 self.releases.clone(),
                 inputs.load,
+                CloseLog::new(setup.notify.clone()),
             ),
             files,
             channels,

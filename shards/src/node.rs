@@ -279,6 +279,7 @@ where
         send_buffer: setup.send_buffer,
         descriptor_max: i32::try_from(descriptors - descriptors / 4).unwrap_or(i32::MAX),
         notify: setup.notify.clone(),
+        close_log: crate::net::close_log::CloseLog::new(setup.notify.clone()),
     };
     let thread = std::thread::Builder::new().name("acceptor".into()).spawn(move || acceptor.run());
     running.acceptor = Some(thread.map_err(StartError::Thread)?);

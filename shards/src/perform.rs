@@ -11,7 +11,7 @@ use broker::machine::Machine;
 use broker::messages::effect::Effect;
 use broker::messages::event::Event;
 use broker::messages::ids::{CoreId, RequesterKind, Token};
-use broker::messages::log::LogLine;
+use broker::messages::log::{LogLine, STUCK_SHARD};
 use broker::messages::mesh::Mesh;
 use broker::messages::peer::{Peer, PeerError, PeerRequest};
 use storage::store::{ClientWait, StoreError, StoreRequest};
@@ -76,7 +76,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                     debug_assert!(is_known, "a move to a core that does not exist");
                 }
             }
-            Effect::Drain { conn } => self.sockets.notify_drained(conn, &mut self.events),
+            Effect::Drain { conn } => self.sockets.notify_drained(conn),
             Effect::LimitFrames { conn, size_max } => self.sockets.limit_frames(conn, size_max),
             Effect::SetFollower { conn, is_follower } => {
                 if let Some(account) = self.sockets.account(conn) {
@@ -145,10 +145,9 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             Effect::ShardStuck { shard, is_stuck, waits_for_disk, handover } => {
                 let host = &self.hosts[usize::from(shard.0)];
                 host.inbox.set_stuck(is_stuck, waits_for_disk);
-                host.inbox.set_rejecting(handover.is_some());
-                if let Some(handover) = handover {
-                    host.load.sockets.shut_down(&handover);
-                }
+                let mut clients = host.inbox.set_rejecting(handover.is_some());
+                clients.extend(handover.iter().flat_map(|handover| host.load.sockets.shut_down(handover)));
+                clients.into_iter().for_each(|client| self.sockets.close_log.warn(client, STUCK_SHARD));
             }
             Effect::Ready => self.emit_notice(Notice::Ready),
             Effect::Stopped => {

@@ -3,6 +3,7 @@
 //! The watchdog of the `broker` crate decides that a shard is stuck. The shard itself only keeps the lists
 //! below current, once per connection and once per query.
 
+use std::net::SocketAddr;
 use std::os::fd::{AsRawFd, OwnedFd, RawFd};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -18,7 +19,7 @@ use crate::sys;
 /// The accepted sockets of a shard, and those that are moving to it. A socket is removed before it is closed
 /// or moves on, so no descriptor here can have been reused.
 #[derive(Default)]
-pub struct OpenSockets(Mutex<Map<RawFd, Arc<Usage>>>);
+pub struct OpenSockets(Mutex<Map<RawFd, (SocketAddr, Arc<Usage>)>>);
 
 /// The counters that a core has last reported. Without them the node's sums would fall while it is stuck.
 #[derive(Default)]
@@ -35,23 +36,24 @@ struct Reported {
 type TopicsSlice = (Vec<(Option<Arc<str>>, TopicCounts)>, Option<usize>);
 
 impl OpenSockets {
-    pub fn insert(&self, socket: &OwnedFd, usage: Arc<Usage>) {
-        lock(&self.0).insert(socket.as_raw_fd(), usage);
+    pub fn insert(&self, socket: &OwnedFd, client: SocketAddr, usage: Arc<Usage>) {
+        lock(&self.0).insert(socket.as_raw_fd(), (client, usage));
     }
 
     pub fn get(&self, socket: &OwnedFd) -> Option<Arc<Usage>> {
-        lock(&self.0).get(&socket.as_raw_fd()).cloned()
+        lock(&self.0).get(&socket.as_raw_fd()).map(|(_, usage)| Arc::clone(usage))
     }
 
     pub fn remove(&self, socket: &OwnedFd) {
         lock(&self.0).remove(&socket.as_raw_fd());
     }
 
-    /// Disconnects the clients that are better off elsewhere. The shard closes the descriptors when it runs
-    /// again.
-    pub fn shut_down(&self, handover: &Handover) {
+    /// Disconnects the clients that are better off elsewhere, and returns them. The shard closes the
+    /// descriptors when it runs again.
+    pub fn shut_down(&self, handover: &Handover) -> Vec<SocketAddr> {
         let mut sockets = lock(&self.0);
-        sockets.extract_if(|_, usage| handover.maybe_cut(usage)).for_each(|(fd, _)| sys::net::shut_down(fd));
+        let cut = sockets.extract_if(|_, (_, usage)| handover.maybe_cut(usage));
+        cut.inspect(|(fd, _)| sys::net::shut_down(*fd)).map(|(_, (client, _))| client).collect()
     }
 }
 

@@ -24,6 +24,7 @@ use crate::channels::Wiring;
 use crate::files::background::Background;
 use crate::files::disk::RealDisk;
 use crate::jobs::NodePools;
+use crate::net::close_log::CloseLog;
 use crate::net::sockets::SocketLimits;
 use clients::{Client, Kind};
 use kernel::Kernel;
@@ -136,10 +137,11 @@ fn two_loops() -> [Loop<Server, Kernel>; 2] {
         let host = Rc::new(RefCell::new(kernel::Host::default()));
         host.borrow_mut().now = START;
         let buffers = Buffers::new(Budget::new(u64::MAX));
+        let close_log = CloseLog::new(Arc::new(|_, _| ()));
         Loop::new(Parts {
             machine: Server::new(Rc::clone(&host)),
             backend: Kernel { host, bell, calls: Calls::default() },
-            sockets: Sockets::new(buffers, limits.clone(), Arc::default(), Arc::default()),
+            sockets: Sockets::new(buffers, limits.clone(), Arc::default(), Arc::default(), close_log),
             files: Files::new(disk.clone(), Background::without_thread(), Default::default(), Box::new(drop)),
             channels,
             jobs: Jobs::start(core, true, &disk, inbox.clone(), pools.clone()).expect("threads"),

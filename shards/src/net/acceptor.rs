@@ -11,14 +11,14 @@
 //!   connection, so that the client sees the failure, and then accepting pauses.
 
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use broker::messages::ids::{CoreId, ListenerId};
-use broker::messages::log::{Level, LogLine};
+use broker::messages::log::{Level, LogLine, STUCK_SHARD};
 use broker::messages::security::SecurityUpdate;
 use protocol::Mono;
 
@@ -26,6 +26,7 @@ use crate::backend::Bell;
 use crate::clock;
 use crate::event_loop::Notify;
 use crate::inbox::{Command, Inbox};
+use crate::net::close_log::CloseLog;
 use crate::net::connection_quotas::{Gate, ListenerLimits, Quotas, Verdict};
 use crate::net::handshakes::{Accepted, HandshakeThreads, Handshakes};
 use crate::net::limits;
@@ -174,6 +175,7 @@ pub struct Acceptor {
     pub descriptor_max: i32,
     /// Receives log messages.
     pub notify: Notify,
+    pub close_log: CloseLog,
 }
 
 /// Connections accepted from one listener before the others get their turn.
@@ -182,6 +184,7 @@ const ACCEPTS_PER_ROUND_MAX: usize = 64;
 const PAUSE: Duration = Duration::from_millis(100);
 /// The shortest interval between log messages about that pause.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
+const NO_DESCRIPTOR: &str = "no file descriptor is left for connections";
 
 impl Acceptor {
     /// Accepts until stopped; then the listeners are closed.
@@ -319,9 +322,12 @@ impl Acceptor {
                     Some(libc::EAGAIN | libc::EINTR) => return Ok(()),
                     Some(libc::EMFILE | libc::ENFILE) => {
                         *reserve = None;
-                        let _ = sys::net::accept(listening.as_fd());
+                        let client = sys::net::accept(listening.as_fd()).map(|(_, address)| address);
                         self.controls.rejected_connections.without_descriptor.fetch_add(1, Ordering::Relaxed);
                         *reserve = std::fs::File::open("/dev/null").ok();
+                        if let Ok(client) = client {
+                            self.log_rejection(id, client, NO_DESCRIPTOR);
+                        }
                         return Err(error);
                     }
                     // These errors concern one connection, which is already closed.
@@ -342,11 +348,13 @@ impl Acceptor {
             };
             if socket.as_raw_fd() >= self.descriptor_max {
                 self.controls.rejected_connections.without_descriptor.fetch_add(1, Ordering::Relaxed);
+                self.log_rejection(id, address, NO_DESCRIPTOR);
                 return Err(io::Error::from_raw_os_error(libc::EMFILE));
             }
             let now = clock::mono();
             if let Some(wait) = self.rates.connected(now, address.ip()) {
                 self.controls.rejected_connections.over_rate.fetch_add(1, Ordering::Relaxed);
+                self.log_rejection(id, address, "the address exceeds its connection_creation_rate quota");
                 self.rates.reject(now.after(wait), socket);
                 continue;
             }
@@ -354,6 +362,7 @@ impl Acceptor {
             match self.quotas_of(id).accepted(id, address.ip()) {
                 Verdict::TooManyOfAddress => {
                     self.controls.rejected_connections.of_address.fetch_add(1, Ordering::Relaxed);
+                    self.log_rejection(id, address, "the address has reached max.connections.per.ip");
                 }
                 Verdict::Admit => {
                     // The new connection must not be the one evicted.
@@ -365,7 +374,7 @@ impl Acceptor {
         Ok(())
     }
 
-    fn hand_over(&mut self, listener: ListenerId, socket: OwnedFd, address: std::net::SocketAddr) {
+    fn hand_over(&mut self, listener: ListenerId, socket: OwnedFd, address: SocketAddr) {
         // If all shards are stuck, the connection waits for one, unless other brokers have taken over.
         let willing = self.shards.iter().filter(|host| !host.inbox.is_rejecting());
         let is_client = self.inter_broker != Some(listener);
@@ -376,7 +385,10 @@ impl Acceptor {
             }
             _ => least,
         };
-        let Some(host) = host else { return self.quotas_of(listener).released(listener, address.ip()) };
+        let Some(host) = host else {
+            self.log_rejection(listener, address, STUCK_SHARD);
+            return self.quotas_of(listener).released(listener, address.ip());
+        };
         let name = &self.listeners.get(listener).name;
         host.load.joined(is_client);
         let secured = self.secured.iter().find(|secured| secured.listener.endpoint.name == *name);
@@ -390,6 +402,12 @@ impl Acceptor {
                 host.inbox.put(Command::Open { transport, listener, address, user: None, at });
             }
         }
+    }
+
+    fn log_rejection(&mut self, listener: ListenerId, client: SocketAddr, reason: &str) {
+        let fields =
+            vec![("client", client.to_string()), ("listener", self.listeners.get(listener).name.clone())];
+        self.close_log.log(Level::Warn, fields, reason);
     }
 
     fn quotas_of(&mut self, listener: ListenerId) -> &mut Quotas {

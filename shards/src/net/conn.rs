@@ -4,6 +4,7 @@
 //! Only the length and API key of a frame are read here. The broker parses and authorizes requests, and
 //! orders the responses.
 
+use std::io;
 use std::net::SocketAddr;
 
 use broker::messages::event::Event;
@@ -26,13 +27,73 @@ pub(super) const SMALL_SIZE_MAX: usize = 16 << 10;
 pub enum Ended {
     /// The peer has shut down its sending side.
     ByPeer,
-    /// The frame length is invalid.
-    BadLength,
-    /// A send or receive failed.
+    /// The peer has reset the connection, or cannot be reached.
     Broken,
+    /// The state machine has closed the connection and logged why, or the node stops.
+    Requested,
+    Idle,
+    /// A frame announces this size.
+    BadLength(i32),
+    /// A send or receive has failed with this errno, for a local cause.
+    Failed(i32),
+    Tls,
     /// A file ended before the range that was announced.
     ShortFile,
+    Unreadable,
+    /// It holds request memory that others wait for, and has stopped in mid-request or has a complete request
+    /// that waits.
+    Stalled,
+    Waiting,
+    /// It has not read its responses.
+    Unread,
+    Evicted,
+    ListenerRemoved,
+    Unwatched,
 }
+
+impl Ended {
+    /// For an error of a socket, or of its TLS session.
+    pub fn of(error: &io::Error) -> Self {
+        use libc::{ECONNABORTED, ECONNRESET, EHOSTUNREACH, ENETUNREACH, ENOTCONN, EPIPE, ETIMEDOUT};
+        match error.raw_os_error() {
+            Some(ECONNABORTED | ECONNRESET | EHOSTUNREACH | ENETUNREACH | ENOTCONN | EPIPE | ETIMEDOUT) => {
+                Self::Broken
+            }
+            Some(errno) => Self::Failed(errno),
+            None => Self::Tls,
+        }
+    }
+
+    /// The text for the log; `None` if nothing is logged.
+    pub fn reason(self, conn: &Conn) -> Option<&'static str> {
+        Some(match self {
+            Self::ByPeer | Self::Broken | Self::Requested | Self::Idle => return None,
+            Self::BadLength(_) if conn.listener.is_none() => "the response has an invalid size",
+            Self::BadLength(..=0) => "the request has an invalid size",
+            // The start of a ClientHello.
+            Self::BadLength(size) if size >> 16 == 0x1603 => "the client uses TLS, but the listener does not",
+            Self::BadLength(size) if size as usize > conn.input.frame_size_max => {
+                "the request is larger than socket.request.max.bytes"
+            }
+            Self::BadLength(_) => {
+                "a request before authentication is larger than sasl.server.max.receive.size"
+            }
+            Self::Failed(_) => "sending or receiving has failed",
+            Self::Tls => "TLS has failed after the handshake",
+            Self::ShortFile => "a segment was truncated after the response had begun",
+            Self::Unreadable => "a segment could not be read after the response had begun",
+            Self::Stalled => "the client has stalled in mid-request, and queued.max.request.bytes is used up",
+            Self::Waiting => "its requests have waited for long, and queued.max.request.bytes is used up",
+            Self::Unread => "the client does not read its responses",
+            Self::Evicted => "max.connections is exceeded, and this is the least recently used connection",
+            Self::ListenerRemoved => LISTENER_CLOSED,
+            Self::Unwatched => UNWATCHED,
+        })
+    }
+}
+
+pub const LISTENER_CLOSED: &str = "the listener was closed";
+pub const UNWATCHED: &str = "the kernel cannot watch another socket";
 
 pub struct Conn {
     pub id: ConnId,
@@ -67,7 +128,7 @@ pub struct Conn {
     pub requested_at: Mono,
     /// When output was last queued.
     pub responded_at: Mono,
-    /// When a frame last started, completed, grew by `PROGRESS_BYTES`, or had to wait for memory.
+    /// When a frame last started, completed, grew enough to count as progress, or had to wait for memory.
     pub progress_at: Mono,
     /// Bytes received since `progress_at`.
     pub received_since: usize,

@@ -7,22 +7,28 @@
 
 use std::cell::RefCell;
 use std::io;
-use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
+use std::net::{SocketAddr, TcpStream};
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::messages::ids::Token;
+use broker::messages::ids::{CoreId, Token};
+use broker::messages::log::{Level, LogLine};
 use broker::messages::peer::{Address, DialError, LinkKind};
 
+use crate::event_loop::Notify;
 use crate::inbox::{Command, Inbox};
 use crate::net::handshakes::interest;
+use crate::net::hosts::{HOSTS, Resolved};
 use crate::net::stores::{ListenerTls, Stores};
 use crate::net::transport::Transport;
 use crate::sys;
 
 /// Connection attempts in flight per core.
 const ATTEMPTS_COUNT_MAX: usize = 256;
+/// The timeout for a last known address. It may be that of a deleted pod, whose name is about to resolve
+/// again.
+const STALE_TIMEOUT: Duration = Duration::from_secs(1);
 
 thread_local! {
     static CPUS: RefCell<Vec<usize>> = const { RefCell::new(Vec::new()) };
@@ -39,11 +45,12 @@ pub struct Dialer {
     pub tls: Arc<Stores>,
     /// Every attempt holds one reference.
     attempts: Arc<()>,
+    notify: Notify,
 }
 
 impl Dialer {
-    pub fn new(inbox: Arc<Inbox>, tls: Arc<Stores>) -> Self {
-        Self { inbox, tls, attempts: Arc::default() }
+    pub fn new(inbox: Arc<Inbox>, tls: Arc<Stores>, notify: Notify) -> Self {
+        Self { inbox, tls, attempts: Arc::default(), notify }
     }
 
     /// Starts a connection attempt. Beyond `ATTEMPTS_COUNT_MAX` it fails at once as unreachable.
@@ -59,9 +66,10 @@ impl Dialer {
         let (inbox, attempt) = (Arc::clone(&self.inbox), Arc::clone(&self.attempts));
         let tls = self.tls.of_link(kind);
         let cpus = CPUS.with_borrow(Vec::clone);
+        let notify = Arc::clone(&self.notify);
         let work = move || {
             sys::thread::set_affinity(&cpus);
-            let result = connect(&address, timeout).and_then(|(socket, peer)| match tls {
+            let result = connect(&address, timeout, &notify).and_then(|(socket, peer)| match tls {
                 Some(tls) => Ok((secure(socket, &address, &tls, timeout)?, peer)),
                 None => Ok((socket.into(), peer)),
             });
@@ -75,11 +83,22 @@ impl Dialer {
 }
 
 /// Tries each resolved address in turn, splitting the timeout evenly among them.
-fn connect(address: &Address, timeout: Duration) -> Result<(OwnedFd, SocketAddr), DialError> {
-    let found =
-        (address.host.as_str(), address.port).to_socket_addrs().map_err(|_| DialError::Unreachable)?;
-    let share = timeout.checked_div(found.len() as u32).ok_or(DialError::Unreachable)?;
-    first_connection(found, |address| open(address, share))
+fn connect(
+    address: &Address,
+    timeout: Duration,
+    notify: &Notify,
+) -> Result<(OwnedFd, SocketAddr), DialError> {
+    let Resolved { mut addresses, is_stale } = HOSTS.resolve(&address.host, |error| {
+        let fields = vec![("host", format!("{:.255}", address.host)), ("error", error.to_string())];
+        let message = "host name does not resolve; using its last address";
+        notify(CoreId(0), LogLine::new(Level::Warn, message, fields).into());
+    });
+    addresses.iter_mut().for_each(|found| found.set_port(address.port));
+    let timeout = if is_stale { timeout.min(STALE_TIMEOUT) } else { timeout };
+    let share = timeout.checked_div(addresses.len() as u32).ok_or(DialError::Unresolved)?;
+    first_connection(addresses.into_iter(), |address| open(address, share))
+        // A refusal can fence a broker, and the last address may no longer be the broker's.
+        .map_err(|error| if is_stale { DialError::Unresolved } else { error })
 }
 
 /// Reports `Refused`, which can fence the broker, only if one address refused the connection and the others

@@ -17,6 +17,7 @@ use std::time::{Duration, Instant};
 use broker::messages::ids::ListenerId;
 use tls::{Context, Session};
 
+use super::conn::LISTENER_CLOSED;
 use super::stores::{ListenerTls, lock};
 use super::transport::Transport;
 use crate::backend::Bell;
@@ -164,7 +165,7 @@ impl Worker {
         }
         // The listener is closed.
         for pending in std::mem::take(&mut self.pending) {
-            self.fail(pending.accepted, None);
+            self.abandon(pending);
         }
     }
 
@@ -246,7 +247,7 @@ impl Worker {
             Ok(user) => {
                 let is_closed = lock(&self.is_closed);
                 if *is_closed {
-                    return self.fail(pending.accepted, None);
+                    return self.abandon(pending);
                 }
                 self.load.fetch_sub(1, Ordering::Relaxed);
                 let Accepted { socket, listener, address, host, .. } = pending.accepted;
@@ -255,6 +256,14 @@ impl Worker {
             }
             Err(cause) => self.fail(pending.accepted, pending.has_sent.then_some(&cause)),
         }
+    }
+
+    /// Closes a connection of a closed listener, which does not count as a failed handshake.
+    fn abandon(&self, Pending { accepted, has_sent, .. }: Pending) {
+        if has_sent {
+            self.tls.log_close(("client", accepted.address.to_string()), LISTENER_CLOSED);
+        }
+        self.fail(accepted, None);
     }
 
     fn fail(&self, accepted: Accepted, cause: Option<&str>) {

@@ -43,7 +43,7 @@ pub enum Received {
 
 pub struct Input {
     /// A larger frame closes the connection.
-    frame_size_max: usize,
+    pub frame_size_max: usize,
     /// The smaller limit of a client that has yet to authenticate.
     pub unauthenticated_size_max: Option<usize>,
     /// The socket may have unread bytes.
@@ -58,6 +58,8 @@ pub struct Input {
     pub moved: usize,
     /// What the last read has done.
     pub work: Work,
+    /// Why a receive has failed.
+    pub error: Option<io::Error>,
     buffer: Option<Buffer>,
     receive_size: usize,
     /// The allocation for a frame that spans several reads, sized by this connection's earlier frames.
@@ -87,6 +89,7 @@ impl Input {
             is_reserved: false,
             moved: 0,
             work: Work::default(),
+            error: None,
             buffer: None,
             receive_size: RECEIVE_SIZE_MIN,
             frame_allocation: RECEIVE_SIZE_MIN,
@@ -137,6 +140,17 @@ impl Input {
     /// The API key of the partial request, once its header has been received.
     pub fn api_key(&self) -> Option<i16> {
         Some(i16::from_be_bytes(*self.buffer.as_ref()?.bytes.get(4..)?.first_chunk()?))
+    }
+
+    /// The announced size of the partial frame.
+    pub fn frame_size(&self) -> usize {
+        self.needed
+    }
+
+    /// Lets the partial frame exceed the memory budget. A usual frame then gets all its memory at once, so it
+    /// needs no second overdraft.
+    pub fn overdraw(&mut self) {
+        (self.has_overdraft, self.frame_allocation) = (true, FRAME_ALLOCATION_MAX);
     }
 
     /// The memory held by undelivered input, in bytes.
@@ -211,7 +225,7 @@ impl Input {
             Err(error) => match error.kind() {
                 io::ErrorKind::WouldBlock => Received::Drained,
                 io::ErrorKind::Interrupted => Received::More,
-                _ => Received::Over(Ended::Broken),
+                _ => Received::Over(Ended::of(self.error.insert(error))),
             },
         }
     }
@@ -302,13 +316,13 @@ impl Input {
             // After SaslHandshake v0, one of GSSAPI's bare tokens is empty.
             let is_empty_token = announced == 0 && self.unauthenticated_size_max.is_some();
             if (len == 0 && !is_empty_token) || len > self.frame_size_max {
-                return Err(Ended::BadLength);
+                return Err(Ended::BadLength(announced));
             }
             if self.unauthenticated_size_max.is_some_and(|max| len > max) {
                 // The preceding frames may complete the authentication, so the size is checked again in the
                 // next turn.
                 self.has_frame = self.work.delivered > 0;
-                return if self.has_frame { Ok(()) } else { Err(Ended::BadLength) };
+                return if self.has_frame { Ok(()) } else { Err(Ended::BadLength(announced)) };
             }
             self.needed = len + 4;
             if buffer.bytes.len() < self.needed {

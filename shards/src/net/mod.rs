@@ -1,10 +1,12 @@
 //! Connections: accepting and opening them, their input and output, their transport, and TLS.
 
 pub mod acceptor;
+pub mod close_log;
 pub mod conn;
 pub mod connection_quotas;
 pub mod dialer;
 pub mod handshakes;
+mod hosts;
 pub mod input;
 pub mod limits;
 pub mod listeners;

@@ -200,7 +200,7 @@ impl Output {
         loop {
             match session.flush(sender) {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Flushed::Blocked,
-                Err(_) => return Flushed::Over(Ended::Broken),
+                Err(error) => return Flushed::Over(Ended::of(&error)),
                 Ok(()) => {}
             }
             let is_last = self.queued + self.in_files <= ENCRYPTED_LAST_SIZE_MAX;
@@ -210,7 +210,7 @@ impl Output {
                 _ => session
                     .encrypt(plaintext)
                     .map(|()| plaintext.len())
-                    .map_err(|_| Flushed::Over(Ended::Broken)),
+                    .map_err(|_| Flushed::Over(Ended::Tls)),
             });
             match encrypted {
                 Ok(size) => *share -= size,
@@ -234,7 +234,7 @@ impl Output {
                         Ok(0) => return Flushed::Over(Ended::ShortFile),
                         Ok(size) => self.consume_file(size),
                         Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                        Err(_) => return Flushed::Over(Ended::Broken),
+                        Err(_) => return Flushed::Over(Ended::Unreadable),
                     }
                     continue;
                 }
@@ -285,7 +285,7 @@ impl Output {
                 Err(error) => match error.kind() {
                     io::ErrorKind::WouldBlock => return Flushed::Blocked,
                     io::ErrorKind::Interrupted => {}
-                    _ => return Flushed::Over(Ended::Broken),
+                    _ => return Flushed::Over(Ended::of(&error)),
                 },
             }
         }
@@ -305,7 +305,7 @@ impl Output {
     /// Replaces the start of the file range with the bytes of a [`FileLoad`]; `None` if the read failed.
     pub fn end_load(&mut self, bytes: Option<Bytes>) -> Result<(), Ended> {
         self.is_loading = false;
-        let bytes = bytes.ok_or(Ended::Broken)?;
+        let bytes = bytes.ok_or(Ended::Unreadable)?;
         if bytes.is_empty() {
             return Err(Ended::ShortFile);
         }

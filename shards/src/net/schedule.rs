@@ -191,6 +191,9 @@ pub struct Schedule {
     has_guest: bool,
     /// Large sends or writes were ready when this turn began.
     pub has_large_work: bool,
+    /// The last turn has received more requests for large responses than it could serve. Such a request only
+    /// joins a queue, but every turn builds some responses, so this one receives as much as it can.
+    pub is_storm: bool,
     /// Until then they and the first two lanes go before a request that is longer than a turn.
     yields_until: Mono,
     /// Until then a large transfer may only be waiting for its socket.
@@ -316,6 +319,7 @@ impl Default for Schedule {
             scale: SCALE_MAX,
             has_guest: false,
             has_large_work: false,
+            is_storm: false,
             yields_until: Mono(0),
             transfer_until: Mono(0),
             measures_costs: true,
@@ -458,7 +462,8 @@ impl Schedule {
         }
         if direction == Direction::Receive && busy_ns == 0 {
             let owed_ns = self.owed_ns + spent_ns + TURN_NS;
-            self.is_express = is_short && (spent_ns > 0 || self.has_guest) && owed_ns < budget_ns / 2;
+            self.is_express =
+                is_short && !self.is_storm && (spent_ns > 0 || self.has_guest) && owed_ns < budget_ns / 2;
         }
         // What the other lanes and the receives have left, and no less than the other lanes have taken.
         let share_ns =
@@ -564,6 +569,7 @@ impl Schedule {
         match self.is_short() {
             #[cfg(test)]
             _ if self.is_first_come => u64::from(u32::MAX),
+            _ if self.is_storm => EXPENSIVE_TURN_NS,
             true => SHORT_TURN_NS,
             false if (self.expensive_from..self.expensive_until).contains(&self.now) => EXPENSIVE_TURN_NS,
             false => LONG_TURN_NS,

@@ -7,6 +7,7 @@
 //! - a turn receives and sends a bounded number of bytes, and small transfers do not wait for large ones;
 //! - every connection announced by `Accepted`, `Moved` or `Dialed` either moves to another shard or gets one
 //!   `Closed` as its last event;
+//! - every close has a reason ([`Ended`]), which is logged if it is the node's own;
 //! - requests and unsent responses use a bounded amount of memory ([`pressure`]).
 
 mod moves;
@@ -22,6 +23,7 @@ use std::time::Duration;
 
 use broker::messages::event::Event;
 use broker::messages::ids::{ConnId, ListenerId};
+use broker::messages::log::Level;
 use broker::messages::usage::Usage;
 use bytes::Bytes;
 use protocol::{Map, Mono};
@@ -30,7 +32,8 @@ use storage::FileRef;
 use crate::backend::{Backend, Bell, Readiness, WatchKey};
 use crate::buffers::Buffers;
 use crate::net::acceptor::Load;
-use crate::net::conn::{Conn, Ended};
+use crate::net::close_log::CloseLog;
+use crate::net::conn::{Conn, Ended, UNWATCHED};
 use crate::net::input::Received;
 use crate::net::output::{FileLoad, Flushed};
 use crate::net::schedule::{Account, Direction, Grant, Schedule, Work};
@@ -108,6 +111,9 @@ pub struct Sockets {
     limits: Arc<SocketLimits>,
     pub schedule: Schedule,
     to_flush: Vec<ConnId>,
+    /// Connections that wait for their `Drained` event, in the order in which they asked.
+    drained: Vec<ConnId>,
+    pub close_log: CloseLog,
     /// Reads that connections need in place of `sendfile`; the loop starts them after each flush.
     pub loads: Vec<FileLoad>,
     pressure: Pressure,
@@ -155,6 +161,7 @@ impl Sockets {
         limits: Arc<SocketLimits>,
         releases: Arc<Releases>,
         load: Arc<Load>,
+        close_log: CloseLog,
     ) -> Self {
         Self {
             table: Table::default(),
@@ -162,6 +169,8 @@ impl Sockets {
             limits,
             schedule: Schedule::default(),
             to_flush: Vec::new(),
+            drained: Vec::new(),
+            close_log,
             loads: Vec::new(),
             pressure: Pressure::default(),
             timing: SocketTiming::default(),
@@ -194,6 +203,7 @@ impl Sockets {
             self.insert(transport, Some(listener), address, self.limits.request_size_max, now, backend)
         else {
             // The machine has not seen the connection yet, so it closes without an event.
+            self.close_log.warn(address, UNWATCHED);
             return self.release(listener, address.ip());
         };
         self.table.get(conn).expect("it was inserted above").timing.on_accepted(accepted_at);
@@ -343,7 +353,7 @@ impl Sockets {
                     conn.finish(&mut self.buffers);
                     events.push(Event::InputClosed { conn: id });
                 }
-                Received::Over(ended) => self.end(id, ended, backend, events),
+                Received::Over(ended) => self.close(id, ended, backend, events),
             }
         }
         self.pressure.publish_pressure(&self.buffers);
@@ -398,14 +408,14 @@ impl Sockets {
                 conn.to_flush = true;
                 self.to_flush.push(id);
             }
-            Err(ended) => self.end(id, ended, backend, events),
+            Err(ended) => self.close(id, ended, backend, events),
         }
     }
 
     /// Lets the watchdog close the connection.
     pub fn share_usage(&mut self, id: ConnId, usage: Arc<Usage>) {
         if let Some(conn) = self.table.get(id) {
-            self.load.sockets.insert(&conn.transport.socket, usage);
+            self.load.sockets.insert(&conn.transport.socket, conn.address, usage);
         }
     }
 
@@ -435,14 +445,27 @@ impl Sockets {
         }
     }
 
-    /// Emits `Drained` once the connection's send backlog is small, which may be immediately.
-    pub fn notify_drained(&mut self, id: ConnId, events: &mut Vec<Event>) {
+    /// Emits `Drained` once the connection's send backlog is small. If it already is, the event waits for
+    /// [`Self::emit_drained`].
+    pub fn notify_drained(&mut self, id: ConnId) {
         let Some(conn) = self.table.get(id) else { return };
         if is_drained(conn) {
-            events.push(Event::Drained { conn: id });
+            self.drained.push(id);
         } else {
             conn.notify_drained = true;
         }
+    }
+
+    /// The number of `Drained` events that wait for [`Self::emit_drained`].
+    pub fn drained_count(&self) -> usize {
+        self.drained.len()
+    }
+
+    /// Called at most once a turn: connections that keep meeting the limit of a pass must leave the loop time
+    /// for other clients.
+    pub fn emit_drained(&mut self, events: &mut Vec<Event>) {
+        let open = self.drained.drain(..).filter(|id| self.table.get(*id).is_some());
+        events.extend(open.map(|conn| Event::Drained { conn }));
     }
 
     /// Closes a connection once it is flushed.
@@ -471,7 +494,7 @@ impl Sockets {
     pub fn close_all<B: Backend>(&mut self, backend: &mut B, events: &mut Vec<Event>) {
         let ids: Vec<ConnId> = self.table.iter().map(|conn| conn.id).collect();
         for id in ids {
-            self.close(id, backend, events);
+            self.close(id, Ended::Requested, backend, events);
         }
     }
 
@@ -547,28 +570,27 @@ impl Sockets {
             conn.maybe_queue_read(&mut self.schedule);
         }
         match outcome {
-            Flushed::All if conn.closing => self.close(id, backend, events),
+            Flushed::All if conn.closing => self.close(id, Ended::Requested, backend, events),
             Flushed::All | Flushed::Blocked | Flushed::Loading => {}
             Flushed::Locked => self.loads.push(conn.output.begin_load(conn.id)),
             Flushed::More => {
                 conn.to_flush = true;
                 self.schedule.push(Direction::Send, id, &mut conn.account);
             }
-            Flushed::Over(ended) => self.end(id, ended, backend, events),
+            Flushed::Over(ended) => self.close(id, ended, backend, events),
         }
     }
 
-    fn end<B: Backend>(&mut self, id: ConnId, ended: Ended, backend: &mut B, events: &mut Vec<Event>) {
-        match ended {
-            Ended::BadLength => self.closed_bad_length += 1,
-            Ended::ShortFile => self.closed_short_file += 1,
-            Ended::ByPeer | Ended::Broken => {}
-        }
-        self.close(id, backend, events);
-    }
-
-    fn close<B: Backend>(&mut self, id: ConnId, backend: &mut B, events: &mut Vec<Event>) {
+    fn close<B: Backend>(&mut self, id: ConnId, ended: Ended, backend: &mut B, events: &mut Vec<Event>) {
         let Some(conn) = self.table.remove(id) else { return };
+        match ended {
+            Ended::Idle => self.closed_idle += 1,
+            Ended::BadLength(_) => self.closed_bad_length += 1,
+            Ended::ShortFile => self.closed_short_file += 1,
+            Ended::Stalled | Ended::Waiting | Ended::Unread => self.closed_stalled += 1,
+            _ => {}
+        }
+        self.log_close(&conn, ended);
         backend.unwatch(WatchKey(id.0));
         backend.calls().other += 1;
         if let Some(listener) = conn.listener {
@@ -578,6 +600,25 @@ impl Sockets {
         }
         conn.close(backend, &mut self.buffers);
         events.push(Event::Closed { conn: id });
+    }
+
+    fn log_close(&mut self, conn: &Conn, ended: Ended) {
+        let Some(reason) = ended.reason(conn) else { return };
+        let peer = if conn.listener.is_some() { "client" } else { "address" };
+        let mut fields = vec![(peer, conn.address.to_string())];
+        match ended {
+            Ended::BadLength(size) => {
+                let max =
+                    conn.input.unauthenticated_size_max.unwrap_or(usize::MAX).min(conn.input.frame_size_max);
+                fields.extend([("size", size.to_string()), ("max", max.to_string())]);
+            }
+            Ended::Failed(errno) => {
+                fields.push(("error", std::io::Error::from_raw_os_error(errno).to_string()))
+            }
+            _ => fields.extend(conn.input.error.as_ref().map(|error| ("error", error.to_string()))),
+        }
+        let level = if ended == Ended::ListenerRemoved { Level::Info } else { Level::Warn };
+        self.close_log.log(level, fields, reason);
     }
 
     /// Closes the least recently used inbound connection that is not on the `spared` listener.
@@ -594,7 +635,7 @@ impl Sockets {
             .min_by_key(|conn| conn.active_at)
             .map(|conn| conn.id);
         if let Some(id) = oldest {
-            self.close(id, backend, events);
+            self.close(id, Ended::Evicted, backend, events);
         }
     }
 
@@ -605,12 +646,11 @@ impl Sockets {
             && due <= now
         {
             self.lingering.pop_front();
-            self.closed_stalled += u64::from(self.table.get(id).is_some());
-            self.close(id, backend, events);
+            self.close(id, Ended::Unread, backend, events);
         }
         for _ in 0..CLOSED_PER_TURN_MAX {
             let Some(id) = self.leaving.pop() else { break };
-            self.close(id, backend, events);
+            self.close(id, Ended::ListenerRemoved, backend, events);
         }
         self.close_idle(now, backend, events);
         self.relieve(now, backend, events);
@@ -628,8 +668,7 @@ impl Sockets {
             let allowed = if conn.requested_at > conn.responded_at { idle * 2 } else { idle };
             let over_at = conn.active_at.after(allowed);
             if over_at <= now {
-                self.closed_idle += 1;
-                self.close(id, backend, events);
+                self.close(id, Ended::Idle, backend, events);
             } else {
                 self.idle.push(Reverse((over_at, id)));
             }
@@ -652,6 +691,7 @@ impl Sockets {
     pub fn has_work(&self, may_read: bool) -> bool {
         self.has_sends()
             || !self.leaving.is_empty()
+            || !self.drained.is_empty()
             || (may_read && (self.schedule.has_waiting(Direction::Receive) || self.pressure.look_again))
     }
 

@@ -19,17 +19,15 @@ use metadata::config::dynamic::Layers;
 use metadata::config::error::ConfigError;
 use metadata::config::listener::Endpoint;
 use metadata::config::static_config::StaticConfig;
-use protocol::Mono;
-use protocol::logging::Window;
 use tls::Context;
 
+use super::close_log::Reasons;
 use super::renewal::{self, Renewal};
 use crate::backend::Bell;
 use crate::event_loop::Notify;
 
-/// Failed handshakes logged per listener and window. The next logged message has the suppressed count.
+/// Failed handshakes logged per listener and reason in ten seconds.
 const LOGGED_COUNT_MAX: u64 = 10;
-const LOG_WINDOW_MS: i64 = 10_000;
 /// How long before a CRL expires the warnings start, and how often they repeat.
 const CRL_NOTICE_S: i64 = 24 * 3600;
 const CRL_WARNING_INTERVAL: Duration = Duration::from_secs(3600);
@@ -93,9 +91,7 @@ pub struct ListenerTls {
     /// Nodes connect to each other on this listener.
     is_between_nodes: bool,
     context: Mutex<Arc<Context>>,
-    /// The origin of the clock of `log_window`.
-    created_at: Instant,
-    log_window: Mutex<Window>,
+    reasons: Mutex<Reasons>,
     crl_warned_at: Mutex<Option<Instant>>,
     notify: Notify,
 }
@@ -200,8 +196,7 @@ impl ListenerTls {
             rejects_clients: AtomicBool::new(false),
             is_between_nodes,
             context: Mutex::new(Arc::new(context)),
-            created_at: Instant::now(),
-            log_window: Mutex::default(),
+            reasons: Mutex::default(),
             crl_warned_at: Mutex::default(),
             notify,
         };
@@ -216,14 +211,14 @@ impl ListenerTls {
     /// Counts and logs a failed handshake. `peer` is the log field that names the other end.
     pub fn on_failure(&self, peer: (&'static str, String), cause: &str) {
         self.failures.fetch_add(1, Ordering::Relaxed);
-        let now = Mono(0).after(self.created_at.elapsed());
-        let admitted = lock(&self.log_window).admit(now, LOG_WINDOW_MS, LOGGED_COUNT_MAX);
-        let Some(suppressed) = admitted else { return };
-        let mut fields = vec![peer, ("reason", cause.to_owned())];
-        if suppressed > 0 {
-            fields.push(("suppressed", suppressed.to_string()));
-        }
-        self.log(Level::Info, "TLS handshake failed; closing the connection", fields);
+        self.log_close(peer, cause);
+    }
+
+    pub fn log_close(&self, peer: (&'static str, String), cause: &str) {
+        let Some(last) = lock(&self.reasons).admit(crate::clock::mono(), cause, LOGGED_COUNT_MAX) else {
+            return;
+        };
+        self.log(Level::Info, "TLS handshake failed; closing the connection", [vec![peer], last].concat());
     }
 
     pub fn replace(&self, context: Context) {

@@ -10,7 +10,7 @@ type Limit = (&'static str, &'static str, &'static str);
 #[rustfmt::skip]
 const SECTIONS: [(&str, &[Limit]); 6] = [
     ("Requests", &[
-        ("A request other than Produce, and one metadata change", "raft/src/config.rs", "BATCH_BYTES_MAX"),
+        ("A request other than Produce, JoinGroup or SyncGroup, and one metadata change", "raft/src/config.rs", "BATCH_BYTES_MAX"),
         ("Array elements in one request", "protocol/src/wire.rs", "REQUEST_ELEMENTS_MAX"),
         ("Produce requests in progress on one connection; more wait", "shards/broker/src/connections/mod.rs", "PRODUCES_IN_FLIGHT_MAX"),
         ("Fetch sessions on one shard", "shards/broker/src/api/fetch/session.rs", "SESSIONS_SIZE_MAX"),

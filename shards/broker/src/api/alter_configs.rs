@@ -23,6 +23,7 @@ use protocol::{ApiKey, ErrorCode, Map};
 
 use super::waiting::Wait;
 use super::{Cx, Outcome, forward};
+use crate::connections::close::CloseReason;
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
 use crate::messages::job::{JobQueue, JobResult};
@@ -53,7 +54,7 @@ pub fn start_incremental(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = incremental::IncrementalAlterConfigsRequest::decode(&mut Reader::new(&body), version)
     else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let mut rows = rows(request.resources.iter().map(|r| (r.resource_type, &*r.resource_name)));
     let mut security = Vec::new();
@@ -124,7 +125,7 @@ fn changes_of<'a>(resource: &'a incremental::AlterConfigsResource<'_>) -> Vec<Ch
 pub fn start_legacy(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = legacy::AlterConfigsRequest::decode(&mut Reader::new(&body), version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let mut rows = rows(request.resources.iter().map(|r| (r.resource_type, &*r.resource_name)));
     let mut security = Vec::new();
@@ -188,7 +189,7 @@ fn forward_accepted(cx: &mut Cx<'_>, Alteration { rows, body }: Alteration) -> O
     };
     match encoded {
         Ok(Ok(())) => forward::forward_body(cx, Bytes::from(accepted), Some(rows)),
-        _ => Outcome::Close,
+        _ => Outcome::NO_RESULT,
     }
 }
 
@@ -378,11 +379,15 @@ pub fn finish(cx: &mut Cx<'_>, rows: Vec<Row>, body: &[u8]) -> Outcome {
     };
     if cx.head.key == ApiKey::IncrementalAlterConfigs {
         let decoded = incremental::IncrementalAlterConfigsResponse::decode(&mut reader, version);
-        let Ok(responses) = decoded.map(|it| it.responses.into_iter()) else { return Outcome::Close };
+        let Ok(responses) = decoded.map(|it| it.responses.into_iter()) else {
+            return Outcome::Close(CloseReason::Controller);
+        };
         responses.for_each(|it| add(it.resource_type, it.resource_name, it.error_code, it.error_message));
     } else {
         let decoded = legacy::AlterConfigsResponse::decode(&mut reader, version);
-        let Ok(responses) = decoded.map(|it| it.responses.into_iter()) else { return Outcome::Close };
+        let Ok(responses) = decoded.map(|it| it.responses.into_iter()) else {
+            return Outcome::Close(CloseReason::Controller);
+        };
         responses.for_each(|it| add(it.resource_type, it.resource_name, it.error_code, it.error_message));
     }
     respond(cx, rows, &results)

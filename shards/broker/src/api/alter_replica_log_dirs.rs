@@ -38,7 +38,7 @@ use crate::report::log_dir_name;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = AlterReplicaLogDirsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     if let Some(path) = &request.delete_stray {
         return delete_stray(cx, path).unwrap_or_else(|error| cx.respond(stray_response(error)));

@@ -39,7 +39,7 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let (node, head) = (&*cx.node, cx.head);
     let kind = node.listener(cx.client.listener).kind;
     let Ok(request) = ApiVersionsRequest::decode(&mut Reader::new(body), head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let error = check(node, kind, head.version, &request);
     if are_software_names(&request) {

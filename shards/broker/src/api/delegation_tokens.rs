@@ -36,7 +36,7 @@ pub fn create(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
     match CreateDelegationTokenRequest::decode(&mut Reader::new(&body), version) {
         Ok(request) => cx.respond(rejected_creation(&request, version, &cx.client.principal, NOT_ALLOWED)),
-        Err(_) => Outcome::Close,
+        Err(_) => Outcome::MALFORMED,
     }
 }
 
@@ -49,7 +49,7 @@ pub fn renew(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         Ok(_) => {
             cx.respond(RenewDelegationTokenResponse { error_code, expiry_timestamp_ms, ..Default::default() })
         }
-        Err(_) => Outcome::Close,
+        Err(_) => Outcome::MALFORMED,
     }
 }
 
@@ -64,14 +64,14 @@ pub fn expire(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             expiry_timestamp_ms,
             ..Default::default()
         }),
-        Err(_) => Outcome::Close,
+        Err(_) => Outcome::MALFORMED,
     }
 }
 
 /// A job writes the response, since each token costs an HMAC.
 pub fn describe(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DescribeDelegationTokenRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let key = match cx.client.may_request_tokens(cx.node) {
         true => cx.node.identity.config.token_key.clone().ok_or(ErrorCode::DelegationTokenAuthDisabled),
@@ -107,7 +107,7 @@ pub fn reject_describe(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let error_code = ErrorCode::UnknownServerError.code();
     match DescribeDelegationTokenRequest::decode(&mut Reader::new(body), cx.head.version) {
         Ok(_) => cx.respond(DescribeDelegationTokenResponse { error_code, ..Default::default() }),
-        Err(_) => Outcome::Close,
+        Err(_) => Outcome::MALFORMED,
     }
 }
 

@@ -26,7 +26,7 @@ use crate::partitions::partition::delete_records_error;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DeleteRecordsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let mut wanted: BTreeMap<&str, BTreeMap<i32, i64>> = BTreeMap::new();
     // The response omits topics without partitions.

@@ -50,7 +50,7 @@ pub fn job(
 }
 
 pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
-    let Some(request) = decode(body, cx.head.version) else { return Outcome::Close };
+    let Some(request) = decode(body, cx.head.version) else { return Outcome::MALFORMED };
     let (code, message) = match cx.client.allows_cluster(cx.node, AclOperation::Describe) {
         true if cx.node.identity.config.authorizer.is_some() => {
             let image = Arc::clone(&cx.node.image);

@@ -24,7 +24,7 @@ use crate::messages::job::JobQueue;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DescribeClientQuotasRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     if !cx.client.allows_cluster(cx.node, AclOperation::DescribeConfigs) {
         let error_code = ErrorCode::ClusterAuthorizationFailed.code();

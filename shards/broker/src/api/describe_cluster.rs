@@ -28,7 +28,7 @@ const CONTROLLERS: (i8, &str) = (2, "CONTROLLER");
 pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = DescribeClusterRequest::decode(&mut Reader::new(body), version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let identity = Arc::clone(&cx.node.identity);
     let listener = Arc::clone(cx.node.listener(cx.client.listener));

@@ -35,7 +35,7 @@ const KEPT_SIZE_MAX: usize = 4 << 20;
 
 pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let Ok(request) = DescribeConfigsRequest::decode(&mut Reader::new(body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     // Unauthorized resources come last in the response.
     let mut resources: Vec<_> =

@@ -48,7 +48,7 @@ use crate::report::log_dir_name;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DescribeLogDirsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let is_empty = request.topics.as_ref().is_some_and(Vec::is_empty);
     let is_from_node = (request.is_from_node || (is_empty && !request.include_strays && is_node(cx.client)))

@@ -24,11 +24,11 @@ use crate::messages::partition::{PartitionRequest, ShardResponse};
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DescribeProducersRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let topics = request.topics.iter().map(|topic| (&*topic.name, &topic.partition_indexes[..]));
     if repeated_partitions_count(topics) > REPEATS_COUNT_MAX {
-        return Outcome::Close;
+        return Outcome::EXCESSIVE;
     }
     let mut gather = cx.waiting.gather(cx.head, finish);
     let mut texts = ErrorMessageBudget::default();

@@ -25,7 +25,7 @@ use super::{Cx, Outcome};
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DescribeTopicPartitionsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let identity = Arc::clone(&cx.node.identity);
     let listener = Arc::clone(cx.node.listener(cx.client.listener));

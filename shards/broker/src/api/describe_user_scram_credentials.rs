@@ -25,7 +25,7 @@ const MECHANISMS: [i8; 2] = [1, 2];
 pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let Ok(request) = DescribeUserScramCredentialsRequest::decode(&mut Reader::new(body), cx.head.version)
     else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     if !cx.client.allows_cluster(cx.node, AclOperation::Describe) {
         // Kafka repeats the error for each user, without the name.
@@ -56,7 +56,7 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
 pub fn reject(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let Ok(request) = DescribeUserScramCredentialsRequest::decode(&mut Reader::new(body), cx.head.version)
     else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let error_code = ErrorCode::UnknownServerError.code();
     let row = DescribeUserScramCredentialsResult { error_code, error_message: None, ..Default::default() };

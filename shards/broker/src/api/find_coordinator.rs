@@ -33,7 +33,7 @@ type Location = (BrokerId, Endpoint);
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = FindCoordinatorRequest::decode(&mut Reader::new(&body), version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let kind = request.key_type;
     if version < 4 {

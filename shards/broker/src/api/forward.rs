@@ -13,6 +13,7 @@ use super::alter_configs::{self, Row};
 use super::table::{self, Handler};
 use super::{Cx, Outcome};
 use crate::api::waiting::Wait;
+use crate::connections::close::CloseReason;
 use crate::messages::effect::Effect;
 use crate::messages::ids::Issuer;
 use crate::messages::peer::{Peer, PeerError, PeerRequest};
@@ -39,7 +40,7 @@ pub struct Forward {
 /// Forwards a request unchanged.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     if !is_decodable(cx.head.key, cx.head.version, &body) {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     }
     forward_body(cx, body.freeze(), None)
 }
@@ -67,7 +68,7 @@ pub fn send(cx: &mut Cx<'_>, mut forward: Box<Forward>) -> Outcome {
 pub fn on_response(cx: &mut Cx<'_>, mut forward: Box<Forward>, result: Result<Bytes, PeerError>) -> Outcome {
     let body = match result {
         Ok(body) => body,
-        Err(PeerError::Unsupported) => return Outcome::Close,
+        Err(PeerError::Unsupported) => return Outcome::Close(CloseReason::Controller),
         Err(PeerError::Unreachable | PeerError::Disconnected) => {
             let retry_at = cx.now.mono.after_ms(RETRY_MS);
             if retry_at < forward.until {
@@ -76,7 +77,7 @@ pub fn on_response(cx: &mut Cx<'_>, mut forward: Box<Forward>, result: Result<By
             }
             match error_response(forward.head, &forward.request.body, ErrorCode::RequestTimedOut) {
                 Some(body) => body,
-                None => return Outcome::Close,
+                None => return Outcome::NO_RESULT,
             }
         }
     };

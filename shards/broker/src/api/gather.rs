@@ -7,11 +7,14 @@
 use std::hash::BuildHasher;
 use std::sync::Arc;
 
+use bytes::BytesMut;
 use coordinator::Response;
 use coordinator::consumer::expression::Expression;
-use protocol::{ErrorCode, Set, Uuid};
+use protocol::{ErrorCode, PartitionIndex, Set, Uuid};
 
 use super::{Cx, Outcome};
+use crate::connections::close::CloseReason;
+use crate::messages::ids::PartitionKey;
 use crate::messages::partition::{Acks, ShardResponse, Transactional};
 use crate::messages::request_head::RequestHead;
 
@@ -62,6 +65,9 @@ pub struct Gather {
     pub transaction: Option<Arc<Transactional>>,
     /// ListTransactions only: the transactional id pattern. The handler takes it out again.
     pub pattern: Option<Box<Expression>>,
+    /// A large JoinGroup or SyncGroup only: the request, so that it counts against the request memory while
+    /// its decoded copy is pending. The handler takes it out again.
+    pub frame: Option<BytesMut>,
     topics: Vec<GatherTopic>,
     entries: Vec<GatherEntry>,
     names: String,
@@ -80,6 +86,7 @@ impl Gather {
             repeats: false,
             transaction: None,
             pattern: None,
+            frame: None,
             topics: Vec::new(),
             entries: Vec::new(),
             names: String::new(),
@@ -197,6 +204,24 @@ impl Gather {
                 Some(ShardResponse::Produce { error: ErrorCode::None, .. } | ShardResponse::Superseded)
             )
         })
+    }
+
+    /// Closes the connection of a Produce with `acks=0`, and names its first partition that has failed.
+    #[cold]
+    pub fn close_for_error(&self, cx: &mut Cx<'_>) -> Outcome {
+        for (name, id, entries) in self.topics() {
+            for entry in entries {
+                if let Some(ShardResponse::Produce { error, .. }) = entry.result
+                    && error != ErrorCode::None
+                {
+                    let topic = cx.node.topic_named(name).map_or(id, |topic| topic.id);
+                    cx.trace.partition =
+                        Some(PartitionKey { topic, partition: PartitionIndex(entry.partition) });
+                    return Outcome::Close(CloseReason::ProduceFailed(error));
+                }
+            }
+        }
+        Outcome::NO_RESULT
     }
 
     /// Takes the results, in request order.

@@ -22,7 +22,7 @@ use crate::api::waiting::Wait;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = InitProducerIdRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let (client, node) = (&*cx.client, &*cx.node);
     let writes = |resource, name: &str| client.allows(node, AclOperation::Write, resource, name);
@@ -60,7 +60,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     match take_responses(gather).pop() {
         Some(Response::InitProducer(response)) => cx.respond(response),
-        _ => Outcome::Close,
+        _ => Outcome::NO_RESULT,
     }
 }
 

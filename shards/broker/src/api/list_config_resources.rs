@@ -30,7 +30,7 @@ const ALL: [ResourceKind; 5] = [
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = ListConfigResourcesRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let served = if cx.head.version == 0 { &[ResourceKind::CLIENT_METRICS][..] } else { &ALL };
     let mut kinds: BTreeSet<ResourceKind> =

@@ -37,7 +37,7 @@ pub const DEBUGGING: i32 = -2;
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = ListOffsetsRequest::decode(&mut Reader::new(&body), version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     if !(0..=1).contains(&request.isolation_level) && !request.topics.is_empty() {
         return cx.respond(error_response(&request));

@@ -33,7 +33,7 @@ use crate::node::Node;
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = MetadataRequest::decode(&mut Reader::new(&body), version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let requested = match requested(&request, version) {
         Ok(requested) => requested,

@@ -52,6 +52,7 @@ use crate::api::fetch::session::SessionCache;
 use crate::api::gather::Gather;
 use crate::api::table::Handler;
 use crate::api::waiting::{Wait, Waiting};
+use crate::connections::close::CloseReason;
 use crate::connections::reply::{self, FileRange};
 use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};
@@ -137,8 +138,14 @@ pub enum Outcome {
     Nothing,
     /// The request is pending.
     Waiting,
-    /// The connection is to be closed.
-    Close,
+    /// The connection is to be closed, and the reason logged.
+    Close(CloseReason),
+}
+
+impl Outcome {
+    pub const MALFORMED: Self = Self::Close(CloseReason::Malformed);
+    pub const EXCESSIVE: Self = Self::Close(CloseReason::Excessive);
+    pub const NO_RESULT: Self = Self::Close(CloseReason::NoResult);
 }
 
 impl Cx<'_> {
@@ -287,13 +294,13 @@ pub fn encode(
         Err(error) => {
             debug_assert!(error == EncodeError::TooLong, "{:?} version {}: {error}", head.key, head.version);
             out.truncate(from);
-            Outcome::Close
+            Outcome::Close(CloseReason::ResponseTooLarge)
         }
     }
 }
 
-/// The size limit of requests other than Produce. No metadata change can be larger, and decoding a request
-/// takes several times its size in memory.
+/// The size limit of requests that carry neither records nor a group's assignment. No metadata change can be
+/// larger, and decoding a request takes several times its size in memory.
 const PLAIN_REQUEST_SIZE_MAX: usize = raft::BATCH_BYTES_MAX;
 
 /// Decodes the request header and returns it with the position of the body. Returns the outcome instead if
@@ -307,12 +314,15 @@ pub fn head(
     out: &mut Vec<u8>,
 ) -> Result<(RequestHead, usize), Outcome> {
     let mut reader = Reader::new(frame);
-    let header = RequestHeader::decode(&mut reader).map_err(|_| Outcome::Close)?;
-    let key = ApiKey::try_from(header.key).map_err(|_| Outcome::Close)?;
-    if key != ApiKey::Produce && frame.len() > PLAIN_REQUEST_SIZE_MAX {
-        return Err(Outcome::Close);
-    }
+    let header = RequestHeader::decode(&mut reader).map_err(|_| Outcome::MALFORMED)?;
     client.set_id(header.client_id);
+    let unsupported = || Outcome::Close(CloseReason::Unsupported(header.key, header.version));
+    let key = ApiKey::try_from(header.key).map_err(|_| unsupported())?;
+    if frame.len() > PLAIN_REQUEST_SIZE_MAX
+        && !matches!(key, ApiKey::Produce | ApiKey::JoinGroup | ApiKey::SyncGroup)
+    {
+        return Err(Outcome::Close(CloseReason::TooLarge(header.key, header.version)));
+    }
     client.request = Some(key);
     let head = RequestHead { key, version: header.version, correlation_id: header.correlation_id };
     match range(key, kind, has_unstable) {
@@ -320,7 +330,7 @@ pub fn head(
             Ok((head, frame.len() - reader.remaining()))
         }
         _ if key == ApiKey::ApiVersions => Err(api_versions::reject_version(kind, head, out)),
-        _ => Err(Outcome::Close),
+        _ => Err(unsupported()),
     }
 }
 
@@ -344,6 +354,6 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         Handler::Shard(start) => start(cx, body),
         Handler::Node(serve) => serve(&mut cx.node_cx(), &body),
         Handler::Controller => forward::start(cx, body),
-        Handler::Raft | Handler::Envelope | Handler::Unsupported => Outcome::Close,
+        Handler::Raft | Handler::Envelope | Handler::Unsupported => Outcome::NO_RESULT,
     }
 }

@@ -23,7 +23,7 @@ use crate::partitions::partition::epoch_end_error;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = OffsetForLeaderEpochRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let mut gather = cx.waiting.gather(cx.head, finish);
     let (client, node) = (&*cx.client, &*cx.node);

@@ -61,7 +61,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     planned.clear();
     if plan(cx, &body, &mut gather, &mut planned).is_err() {
         cx.scratch.produce = planned;
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     }
     // A single broker has no followers, which spares it the lookups.
     cx.is_exclusive =
@@ -386,7 +386,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         count(cx.node, gather);
     }
     if gather.acks == 0 {
-        return if is_plain || gather.all_produced() { Outcome::Nothing } else { Outcome::Close };
+        return if is_plain || gather.all_produced() { Outcome::Nothing } else { gather.close_for_error(cx) };
     }
     let throttle_ms = cx.client.throttle_ms();
     super::encode(&mut cx.effects.bytes, cx.head, |out, version| {

@@ -24,13 +24,13 @@ use super::waiting::{Wait, Waiting, Wake};
 use super::{Cx, Outcome, Scratch, fetch};
 use crate::broker_lifecycle::auto_create::AutoCreate;
 use crate::connections::auth::Admission;
+use crate::connections::close::CloseReason;
 use crate::connections::{Connections, Reply, Start};
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
 use crate::messages::fetch_session::SessionTransfer;
 use crate::messages::ids::{ConnId, CoreId, Issuer, RequestRef, Requester, RequesterKind, Token};
 use crate::messages::io::IoResult;
-use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
 use crate::messages::peer::PeerError;
@@ -484,9 +484,9 @@ impl Requests {
                     }
                     outcome
                 }
-                Err(Outcome::Close) => {
+                Err(outcome @ Outcome::Close(CloseReason::Unsupported(..))) => {
                     super::unsupported::maybe_log(now, turn.node, client, &frame, turn.effects);
-                    Outcome::Close
+                    outcome
                 }
                 Err(outcome) => outcome,
             };
@@ -515,15 +515,9 @@ impl Requests {
             Outcome::Nothing => {
                 self.connections.respond(request, Reply::Nothing, effects.bytes.len(), effects)
             }
-            Outcome::Close => {
+            Outcome::Close(reason) => {
                 turn.node.metrics.closed_without_response += 1;
-                if self.connections.is_pending(request)
-                    && let Some(client) = self.connections.client(request.conn)
-                {
-                    let why = "closing a connection after a request that cannot get a response";
-                    effects.log(Level::Debug, why, client.fields());
-                }
-                self.connections.respond(request, Reply::Close, effects.bytes.len(), effects)
+                self.connections.close(turn.node, request, reason, effects)
             }
             Outcome::Responded(from) if self.shared.scratch.pieces.is_empty() => {
                 self.connections.respond(request, Reply::Bytes, from, effects)

@@ -16,7 +16,7 @@ pub fn handshake(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
             let error_code = ErrorCode::IllegalSaslState.code();
             cx.respond(SaslHandshakeResponse { error_code, ..Default::default() })
         }
-        Err(_) => Outcome::Close,
+        Err(_) => Outcome::MALFORMED,
     }
 }
 
@@ -28,6 +28,6 @@ pub fn authenticate(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
             error_message: Some("No SASL authentication is in progress on this connection.".into()),
             ..Default::default()
         }),
-        Err(_) => Outcome::Close,
+        Err(_) => Outcome::MALFORMED,
     }
 }

@@ -45,7 +45,7 @@ macro_rules! api {
         /// Starts a request.
         pub fn $name(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             let Ok(request) = $request::decode(&mut Reader::new(&body), cx.head.version) else {
-                return Outcome::Close;
+                return Outcome::MALFORMED;
             };
             let topics = request.topics.iter().map(|topic| {
                 (topic.topic_id, topic.partitions.iter().map(|$row| ($row.partition, $operation)).collect())
@@ -116,7 +116,7 @@ api! {
 fn start(cx: &mut Cx<'_>, group: &str, mut topics: Vec<Topic>, finish: Finish) -> Outcome {
     let count: usize = topics.iter().map(|(_, partitions)| partitions.len()).sum();
     if count > keys_count_max(group) {
-        return Outcome::Close;
+        return Outcome::EXCESSIVE;
     }
     let is_allowed = cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
     if is_allowed {

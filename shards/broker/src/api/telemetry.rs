@@ -74,12 +74,12 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 return respond(cx, ErrorCode::InvalidRequest);
             }
             Ok(request) => request.client_instance_id,
-            Err(_) => return Outcome::Close,
+            Err(_) => return Outcome::MALFORMED,
         },
         _ => match GetTelemetrySubscriptionsRequest::decode(reader, version) {
             Ok(request) if request.client_instance_id.is_zero() => Uuid::random(&mut cx.node.rng),
             Ok(request) => request.client_instance_id,
-            Err(_) => return Outcome::Close,
+            Err(_) => return Outcome::MALFORMED,
         },
     };
     let version = cx.node.subscriptions_offset;
@@ -116,10 +116,10 @@ pub fn subscribed(cx: &mut Cx<'_>, body: BytesMut, found: NewSubscription) -> Ou
 fn handle(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let (now, version, request) = (cx.now.mono, cx.head.version, cx.request);
     let size_max: i32 = cx.node.layers.settings.read("telemetry.max.bytes");
-    let Some(instance) = cx.telemetry.of.get_mut(&request.conn) else { return Outcome::Close };
+    let Some(instance) = cx.telemetry.of.get_mut(&request.conn) else { return Outcome::NO_RESULT };
     if cx.head.key == ApiKey::PushTelemetry {
         let Ok(message) = PushTelemetryRequest::decode(&mut Reader::new(&body), version) else {
-            return Outcome::Close;
+            return Outcome::MALFORMED;
         };
         let code = instance.on_push(now, &message, size_max);
         if code != ErrorCode::None || message.metrics.is_empty() || !cx.node.identity.takes_telemetry {

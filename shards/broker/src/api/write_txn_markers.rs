@@ -33,7 +33,7 @@ type Results<'a> = BTreeMap<&'a str, BTreeMap<i32, ErrorCode>>;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = WriteTxnMarkersRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let is_allowed = cx.client.allows_cluster_quietly(cx.node, AclOperation::Alter)
         || cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);

@@ -37,6 +37,7 @@ use crate::messages::moves::SaslSession;
 use crate::messages::request_head::RequestHead;
 use crate::node::Node;
 use crate::node::authentication::ScramLookup;
+use crate::node::log_limiter::MESSAGES_COUNT_MAX;
 use crate::node::token_credentials::token_login;
 
 /// How long a new connection may take to authenticate. Kafka waits for `connections.max.idle.ms`.
@@ -451,22 +452,17 @@ impl Auth {
         let counts = node.metrics.authentication(client.listener);
         *if self.mechanism.is_some() { &mut counts.reauthentications_failed } else { &mut counts.failed } +=
             1;
-        let listener = node.listener(client.listener).name.clone();
-        node.log_limiter.log(
-            now,
-            effects,
-            Level::Info,
-            "SASL authentication failed; closing the connection",
-            || {
-                let mut fields = vec![("listener", listener), ("client", client.address.to_string())];
-                if let State::Exchange { mechanism, .. } = &self.state {
-                    fields.push(("mechanism", mechanism.to_string()));
-                }
-                fields.extend(user.map(|user| ("user", user.chars().take(LOGGED_CHARS_MAX).collect())));
-                fields.push(("reason", cause.to_owned()));
-                fields
-            },
-        );
+        let message = "SASL authentication failed; closing the connection";
+        if node.log_limiter.admit(now, effects, (message, cause), MESSAGES_COUNT_MAX) {
+            let listener = node.listener(client.listener).name.clone();
+            let mut fields = vec![("listener", listener), ("client", client.address.to_string())];
+            if let State::Exchange { mechanism, .. } = &self.state {
+                fields.push(("mechanism", mechanism.to_string()));
+            }
+            fields.extend(user.map(|user| ("user", user.chars().take(LOGGED_CHARS_MAX).collect())));
+            fields.push(("reason", cause.to_owned()));
+            effects.log(Level::Info, message, fields);
+        }
     }
 }
 

@@ -30,6 +30,7 @@
 pub mod auth;
 mod authorization;
 pub mod client;
+pub mod close;
 pub(crate) mod moves;
 pub mod reply;
 mod report;
@@ -61,8 +62,9 @@ const READING_AHEAD_COUNT_MAX: usize = 8;
 
 /// No request starts while its connection has more unsent response bytes than this.
 const UNSENT_SIZE_MAX: usize = 256 << 10;
-/// Once a pass has produced this many response bytes, only Produces start in it.
-const PASS_SIZE_MAX: usize = 4 << 20;
+/// Once a pass has produced this many response bytes, only Produces and followers' requests start in it. The
+/// others resume in one pass of each turn, so a storm of large responses delays a Produce by only a few.
+pub const PASS_SIZE_MAX: usize = 256 << 10;
 
 /// Limits on the size and count of pooled buffers for out-of-order responses.
 const SPARE_SIZE_MAX: usize = 4 << 10;
@@ -146,7 +148,7 @@ pub enum Reply {
     Bytes,
     /// There is no response, as for a Produce with `acks=0`.
     Nothing,
-    /// The request closes the connection.
+    /// The request closes the connection. Other modules call [`Connections::close`], which logs the reason.
     Close,
 }
 
@@ -544,7 +546,8 @@ impl Connection {
             }
             return false;
         }
-        if self.unsent > UNSENT_SIZE_MAX || (!is_produce && effects.bytes.len() > PASS_SIZE_MAX) {
+        let is_pass_full = || effects.bytes.len() > PASS_SIZE_MAX && !self.client.is_follower;
+        if self.unsent > UNSENT_SIZE_MAX || (!is_produce && is_pass_full()) {
             self.gate = Gate::Draining;
             self.pause(conn, effects);
             effects.push(Effect::Drain { conn });

@@ -139,11 +139,22 @@ fn unsent_responses_block_requests_until_the_connection_drains() {
     assert!(connections.start_next(Mono(0), CONN, &mut effects).is_none());
     assert_eq!(drains_count(&effects), 1);
     connections.on_drained(CONN);
+    effects.bytes.clear();
     assert_eq!(start_all(&mut connections, &mut effects), UNSENT_SIZE_MAX / SIZE + 1);
     assert_eq!(drains_count(&effects), 2);
     // A disconnect drops the queued requests.
     connections.on_closed(CONN);
     assert!(connections.is_empty());
+}
+
+#[test]
+fn pass_with_many_response_bytes_starts_only_produces() {
+    for (frame, starts) in [(produce(), true), (other(), false)] {
+        let (mut connections, mut effects) = (connections(), Effects::default());
+        effects.bytes.resize(1 << 20, 0);
+        assert_eq!(connections.start(Mono(0), CONN, Some(frame), &mut effects).is_some(), starts);
+        assert_eq!(matches!(effects.list.last(), Some(Effect::Drain { .. })), !starts);
+    }
 }
 
 #[test]

@@ -87,7 +87,8 @@ pub enum Effect {
         conn: ConnId,
         size_max: Option<usize>,
     },
-    /// Waits until the connection's send queue is nearly empty; completes with `Drained` or `Closed`.
+    /// Waits until the connection's send queue is nearly empty; completes with `Drained` or `Closed`. If
+    /// it already is, `Drained` may wait for the next turn.
     Drain {
         conn: ConnId,
     },

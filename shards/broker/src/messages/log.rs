@@ -2,6 +2,13 @@
 
 pub use protocol::logging::Level;
 
+/// The message for a connection that the node closes for a reason of its own, and how often each reason is
+/// logged in ten seconds.
+pub const CLOSING: &str = "closing the connection";
+pub const CLOSES_LOGGED_COUNT_MAX: u64 = 20;
+/// A reason that both the broker and the I/O layer give.
+pub const STUCK_SHARD: &str = "a shard is stuck, and other brokers have taken over";
+
 /// A log message and its fields.
 #[derive(Debug)]
 pub struct LogLine {

@@ -50,7 +50,9 @@ pub enum LinkKind {
 pub enum DialError {
     /// ECONNREFUSED: the host is up and the process is not.
     Refused,
-    /// Any other failure: unknown host, no route, timeout, TLS handshake.
+    /// The host name does not resolve, and its last address, if any, cannot be reached.
+    Unresolved,
+    /// Any other failure: no route, timeout, TLS handshake.
     Unreachable,
 }
 

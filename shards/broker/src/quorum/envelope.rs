@@ -33,7 +33,7 @@ impl Quorum {
         effects: &mut Effects,
     ) {
         let Ok(envelope) = EnvelopeRequest::decode(&mut Reader::new(body), head.version) else {
-            self.conclude(request, api::Outcome::Close, effects);
+            self.conclude(request, api::Outcome::MALFORMED, effects);
             return;
         };
         let Some(sender) = self.connections.client(request.conn) else { return };

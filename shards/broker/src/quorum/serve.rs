@@ -10,6 +10,7 @@ use super::{Origin, Quorum};
 use crate::api::table::{self, Handler};
 use crate::api::{self, NodeCx};
 use crate::connections::auth::Admission;
+use crate::connections::close::CloseReason;
 use crate::connections::{Reply, Start};
 use crate::messages::client::{ANONYMOUS, Client};
 use crate::messages::effect::{Effect, Effects};
@@ -182,9 +183,9 @@ impl Quorum {
                     None => return,
                 }
             }
-            Err(api::Outcome::Close) => {
+            Err(outcome @ api::Outcome::Close(CloseReason::Unsupported(..))) => {
                 api::unsupported::maybe_log(now.mono, &mut self.node, client, frame, effects);
-                api::Outcome::Close
+                outcome
             }
             Err(outcome) => outcome,
         };
@@ -195,7 +196,8 @@ impl Quorum {
     pub(super) fn conclude(&mut self, request: RequestRef, outcome: api::Outcome, effects: &mut Effects) {
         let may_go_on = match outcome {
             api::Outcome::Responded(from) => self.connections.respond(request, Reply::Bytes, from, effects),
-            _ => self.connections.respond(request, Reply::Close, effects.bytes.len(), effects),
+            api::Outcome::Close(reason) => self.connections.close(&mut self.node, request, reason, effects),
+            _ => self.connections.close(&mut self.node, request, CloseReason::NoResult, effects),
         };
         if may_go_on {
             self.ready.push_back(request.conn);
@@ -255,7 +257,7 @@ impl Quorum {
                 let origin = Origin::Conn { request, head };
                 let what = (head.key.code(), head.version);
                 if self.request(now, origin, what, body, effects).is_err() {
-                    return Some(api::Outcome::Close);
+                    return Some(api::Outcome::MALFORMED);
                 }
                 self.drive(now, effects);
                 None

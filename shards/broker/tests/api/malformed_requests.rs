@@ -58,7 +58,23 @@ fn a_truncated_request_is_logged_with_its_client_id() {
     rig.send_over(conn, 3, &request);
     let half = rig.send_body(conn, ApiKey::Metadata, 12, &[9]);
     assert!(rig.is_closed(half));
-    let line = "closing a connection after a request that cannot get a response \
-                client=127.0.0.9:1024 id=rig software=rig-client 1.2";
+    let line = "closing the connection client=127.0.0.9:1024 id=rig software=rig-client 1.2 \
+                principal=User:ANONYMOUS listener=PLAINTEXT api=Metadata version=12";
     assert_eq!(rig.lines(line), 1);
+}
+
+#[test]
+fn flood_of_malformed_requests_is_counted_and_hides_no_other_reason() {
+    let mut rig = Rig::shards(&[]);
+    let close = |rig: &mut Rig, version| {
+        let conn = rig.connect(0, PLAIN);
+        let sent = rig.send_body(conn, ApiKey::Metadata, version, &[9]);
+        assert!(rig.is_closed(sent));
+        rig.lines("closing the connection client=")
+    };
+    assert_eq!((0..50).map(|_| close(&mut rig, 12)).max(), Some(20));
+    assert_eq!([close(&mut rig, 99), close(&mut rig, 99)], [21, 22]);
+    rig.pass(10_000);
+    assert_eq!(close(&mut rig, 12), 23);
+    assert_eq!(rig.lines("suppressed repeated log messages event=closing the connection count=30"), 1);
 }

@@ -16,7 +16,7 @@ use protocol::Mono;
 use super::Sockets;
 use crate::backend::{Backend, WatchKey};
 use crate::net::acceptor::Load;
-use crate::net::conn::Conn;
+use crate::net::conn::{Conn, Ended};
 
 /// Undelivered input is copied, so a connection that has buffered more stays where it is.
 const INPUT_SIZE_MAX: usize = 2 << 20;
@@ -53,7 +53,7 @@ impl Sockets {
         };
         // The new shard may get stuck before it adopts the connection.
         if let Some(usage) = usage {
-            to.sockets.insert(&socket.conn.transport.socket, usage);
+            to.sockets.insert(&socket.conn.transport.socket, socket.conn.address, usage);
         }
         Some(Box::new(Moving { socket, moved }))
     }
@@ -108,7 +108,8 @@ impl Sockets {
         events.push(announce(id));
         let is_listener_closed = closures_count < *self.closures_of(listener);
         if is_listener_closed || !self.watch(id, now, backend) {
-            return self.close(id, backend, events);
+            let ended = if is_listener_closed { Ended::ListenerRemoved } else { Ended::Unwatched };
+            return self.close(id, ended, backend, events);
         }
         let conn = self.table.get(id).expect("it was inserted above");
         conn.input.restore(id, &input, &mut self.buffers);

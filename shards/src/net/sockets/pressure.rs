@@ -2,8 +2,11 @@
 //!
 //! - A connection between frames is read in small steps, so small requests are always served.
 //! - Of the frames that need more memory, the node reads one at a time (the *overdraft*), and starts the next
-//!   when that memory is released. So the budget is exceeded only by one frame and the minimum buffers, and
-//!   there is always progress.
+//!   when that memory is released. So there is always progress.
+//! - A slow client keeps its buffer and passes the overdraft on, while the excess is within the budget's
+//!   *allowance*. So steady senders proceed side by side, and stalled ones show that they are. The budget is
+//!   exceeded only by the allowance, one frame and the minimum buffers.
+//! - A connection is never closed because it waits for memory.
 //! - Produce requests that hold memory may wait for requests of other brokers. Each core reads a few of those
 //!   beyond the budget (the *reserve*).
 //! - While other connections wait for memory, stalled connections may hold half of the budget. The largest
@@ -21,7 +24,7 @@ use protocol::{ApiKey, Map, Mono};
 use super::Sockets;
 use crate::backend::Backend;
 use crate::buffers::Buffers;
-use crate::net::conn::Conn;
+use crate::net::conn::{Conn, Ended};
 use crate::net::input::{FRAME_ALLOCATION_MAX, RECEIVE_SIZE_MIN};
 
 /// How often starved connections are retried.
@@ -30,13 +33,16 @@ const STARVED_RETRY_INTERVAL: Duration = Duration::from_millis(10);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a connection may keep memory without progress while others wait.
 pub(super) const PROGRESS_TIMEOUT: Duration = Duration::from_secs(5);
-/// The timeout of a connection that waits for memory. Its client may have stalled too, but that shows only
-/// when the connection may read beyond the budget, which one connection does at a time.
-pub(super) const STARVED_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a connection that waits for its client's bytes keeps the overdraft from others.
+const OVERDRAFT_LEASE: Duration = Duration::from_millis(20);
 /// How long a complete request may hold memory beyond the budget while it waits for the broker's disk.
 const DISK_TIMEOUT: Duration = Duration::from_secs(60);
-/// Receiving this much of a frame counts as progress.
-const PROGRESS_BYTES: usize = 1 << 20;
+/// Receiving this part of a frame counts as progress, so a steady sender has ten minutes for it.
+const PROGRESS_DIVISOR: usize = 128;
+/// The bounds of that part. A frame in the reserve needs the upper one, since replication may wait for its
+/// slot.
+const PROGRESS_SIZE_MIN: usize = 1 << 10;
+const PROGRESS_SIZE_MAX: usize = 1 << 20;
 /// A connection's unsent responses count against the memory limit once they exceed this size.
 const BULKY_SIZE: usize = 64 << 10;
 /// How many inter-broker requests, of up to [`FRAME_ALLOCATION_MAX`] each, a core may read beyond the memory
@@ -88,8 +94,8 @@ impl Pressure {
     }
 
     fn try_overdraft(&mut self, conn: &mut Conn, buffers: &Buffers, now: Mono) -> bool {
-        conn.input.has_overdraft = buffers.acquire_overdraft();
-        if conn.input.has_overdraft {
+        if buffers.acquire_overdraft() {
+            conn.input.overdraw();
             (self.holder, self.held_since, conn.progress_at) = (Some(conn.id), now, now);
         }
         conn.input.has_overdraft
@@ -98,7 +104,11 @@ impl Pressure {
     /// Records a read. `is_done` means that it completed a frame.
     pub fn note_received(&mut self, conn: &mut Conn, is_done: bool, now: Mono) {
         conn.received_since += conn.input.moved;
-        if is_done || conn.received_since >= PROGRESS_BYTES {
+        let step = || match conn.input.is_reserved {
+            true => PROGRESS_SIZE_MAX,
+            false => (conn.input.frame_size() / PROGRESS_DIVISOR).clamp(PROGRESS_SIZE_MIN, PROGRESS_SIZE_MAX),
+        };
+        if is_done || conn.received_since >= step() {
             (conn.progress_at, conn.received_since) = (now, 0);
         }
         conn.input.is_reserved &= !is_done;
@@ -155,6 +165,11 @@ fn try_reserve(reserved: &mut Vec<ConnId>, conn: &mut Conn, buffers: &Buffers) -
     true
 }
 
+/// Why a connection that holds memory makes no progress.
+fn stuck(conn: &Conn) -> Ended {
+    if conn.is_held_up() { Ended::Waiting } else { Ended::Stalled }
+}
+
 /// Whether the state machine still holds a large frame of this connection.
 fn has_large_frame(id: ConnId, buffers: &Buffers) -> bool {
     buffers.lent().any(|(owner, size)| owner == id && size > RECEIVE_SIZE_MIN)
@@ -209,10 +224,15 @@ impl Sockets {
     fn check_overdraft<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
         let Some(id) = self.pressure.holder else { return };
         let is_kept = || self.buffers.is_over_budget() && has_large_frame(id, &self.buffers);
+        let mut ended = Ended::Waiting;
         let kept_until = match self.table.get(id) {
             Some(conn) if conn.input.has_overdraft => {
                 // A muted connection is not at fault, and may keep a small buffer.
-                conn.input.has_overdraft = !conn.is_held_up() || conn.input.size() > FRAME_ALLOCATION_MAX;
+                let is_muted = conn.is_held_up() && conn.input.size() <= FRAME_ALLOCATION_MAX;
+                let is_slow = !conn.to_read && now.since(self.pressure.held_since) >= OVERDRAFT_LEASE;
+                let yields = is_slow && self.buffers.is_waited_for() && self.buffers.is_within_allowance();
+                conn.input.has_overdraft = !is_muted && !yields;
+                ended = stuck(conn);
                 conn.input.has_overdraft.then_some(conn.progress_at.after(PROGRESS_TIMEOUT))
             }
             // The frame is complete. It waits for an earlier request of its client, or for the disk.
@@ -233,30 +253,20 @@ impl Sockets {
                 self.pressure.look_again |= !self.pressure.starved.is_empty();
             }
             Some(until) if now > until && self.buffers.is_waited_for() => {
-                self.closed_stalled += 1;
-                self.close(id, backend, events);
+                self.close(id, ended, backend, events)
             }
             Some(_) => {}
         }
     }
 
     /// Closes stuck connections. A connection is stuck if its client stopped sending in mid-request, or if it
-    /// has requests queued after a delayed request. Requests that wait for the disk do not count. Unless such
-    /// requests fill the budget, a connection that has long waited for memory is stuck too.
+    /// has requests queued after a delayed request. Requests that wait for the disk do not count.
     fn close_stuck<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
         self.buffers.shrink();
-        let waits_for_disk =
-            self.buffers.lent().map(|(_, size)| size).sum::<usize>() > self.buffers.share() / 2;
         let is_stuck = |conn: &&mut Conn| {
             let is_begun = conn.input.is_mid_frame() && !conn.input.has_overdraft;
             let is_waiting = !conn.is_deferred && (conn.is_held_up() || (is_begun && !conn.to_read));
-            let is_starved = is_begun
-                && conn.to_read
-                && !conn.input.is_reserved
-                && now.since(conn.active_at) > STARVED_TIMEOUT;
-            conn.listener.is_some()
-                && ((is_waiting && now.since(conn.progress_at) > PROGRESS_TIMEOUT)
-                    || (is_starved && !waits_for_disk))
+            conn.listener.is_some() && is_waiting && now.since(conn.progress_at) > PROGRESS_TIMEOUT
         };
         let mut sizes: Map<ConnId, usize> =
             self.table.iter().filter(is_stuck).map(|conn| (conn.id, conn.input.size())).collect();
@@ -270,13 +280,14 @@ impl Sockets {
         let mut held = 0;
         for (id, size) in sizes {
             held += size;
-            if self.table.get(id).is_some_and(|conn| conn.is_held_up()) {
+            let Some(conn) = self.table.get(id) else { continue };
+            let ended = stuck(conn);
+            if conn.is_held_up() {
                 // A muted connection is not at fault, and only loses its reserve slot.
                 self.pressure.reserved.retain(|it| *it != id);
             }
             if held > self.buffers.share() / 2 || self.pressure.reserved.contains(&id) {
-                self.closed_stalled += 1;
-                self.close(id, backend, events);
+                self.close(id, ended, backend, events);
             }
         }
     }
@@ -300,8 +311,7 @@ impl Sockets {
         while self.recount_unsent()
             && let [_, .., least_active] = self.pressure.bulky[..]
         {
-            self.closed_stalled += 1;
-            self.close(least_active, backend, events);
+            self.close(least_active, Ended::Unread, backend, events);
         }
     }
 }

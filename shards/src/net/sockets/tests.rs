@@ -18,6 +18,8 @@ struct Endless {
     calls: Calls,
     sent: Vec<(i32, usize)>,
     received: Map<i32, usize>,
+    /// The bytes that a client has sent so far, unless it has sent without end.
+    arrived: Map<i32, usize>,
     frame_size: usize,
     api_key: ApiKey,
 }
@@ -66,7 +68,12 @@ impl Backend for Endless {
     fn recv(&mut self, socket: BorrowedFd<'_>, bytes: &mut BytesMut, max: usize) -> io::Result<usize> {
         let (len, key) = ((self.frame_size as u32).to_be_bytes(), self.api_key.code().to_be_bytes());
         let frame = [len.as_slice(), &key, &vec![7; self.frame_size - 2]].concat();
-        let at = self.received.entry(std::os::fd::AsRawFd::as_raw_fd(&socket)).or_default();
+        let fd = std::os::fd::AsRawFd::as_raw_fd(&socket);
+        let at = self.received.entry(fd).or_default();
+        let max = self.arrived.get(&fd).map_or(max, |arrived| max.min(arrived - *at));
+        if max == 0 {
+            return Err(io::ErrorKind::WouldBlock.into());
+        }
         let mut left = max;
         while left > 0 {
             let piece = &frame[*at % frame.len()..];
@@ -95,12 +102,14 @@ fn connected(count: usize) -> (Sockets, Endless, Vec<(ConnId, i32)>, Vec<UnixStr
         calls: Calls::default(),
         sent: Vec::new(),
         received: Map::default(),
+        arrived: Map::default(),
         frame_size: 10_000,
         api_key: ApiKey::Produce,
     };
     let limits = SocketLimits { request_size_max: 1 << 20, idle: None, inter_broker: None };
     let buffers = Buffers::new(Budget::new(u64::MAX));
-    let mut sockets = Sockets::new(buffers, Arc::new(limits), Arc::default(), Arc::default());
+    let log = CloseLog::new(Arc::new(|_, _| ()));
+    let mut sockets = Sockets::new(buffers, Arc::new(limits), Arc::default(), Arc::default(), log);
     let (mut events, mut ids, mut others) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..count {
         let (here, there) = UnixStream::pair().expect("two descriptors");
@@ -238,7 +247,7 @@ fn new_connections_reuse_the_buffers_that_earlier_ones_have_grown() {
                 sockets.read(Mono(0), &mut backend, &mut events);
             }
             assert!(matches!(events.pop(), Some(Event::Frame { frame, .. }) if frame.len() == frame_size));
-            sockets.close(conn, &mut backend, &mut events);
+            sockets.close(conn, Ended::Requested, &mut backend, &mut events);
         }
         let held = sockets.buffers.held_by_node();
         assert!(held < 4 * frame_size as u64, "{held} bytes for frames of {frame_size}");
@@ -357,7 +366,7 @@ fn requests_of_disconnected_clients_do_not_accumulate_beyond_the_memory_budget()
     let mut kept = Vec::new();
     for (conn, _) in &ids[..7] {
         read_requests(&mut sockets, &mut backend, *conn, ApiKey::Produce, &mut kept);
-        sockets.close(*conn, &mut backend, &mut kept);
+        sockets.close(*conn, Ended::Requested, &mut backend, &mut kept);
     }
     let held = sockets.buffers.held_by_node();
     assert!(held < 3 << 20, "{held}");
@@ -400,22 +409,73 @@ fn pipelined_fetches_do_not_monopolize_the_reserved_request_memory() {
     assert_eq!(delivered.len(), ids.len());
 }
 
-#[test]
-fn partial_large_requests_do_not_starve_a_smaller_request() {
-    let (mut sockets, mut backend, ids, _others) = connected(71);
-    // Another core holds the overdraft, and passes it from one stalled client to the next.
-    sockets.buffers = Buffers::new(Budget::new(1 << 20));
-    assert!(sockets.buffers.acquire_overdraft());
-    let mut events = Vec::new();
-    for (number, (conn, _)) in ids.iter().enumerate() {
-        backend.frame_size = if number < 70 { 1 << 20 } else { 100_000 };
-        assert!(!read_requests(&mut sockets, &mut backend, *conn, ApiKey::Produce, &mut events));
+/// Each client sends one request of 200 KB, of which `arrived` gives the bytes by client and millisecond. The
+/// budget and its allowance hold ten requests each. Returns when each was delivered, and how many were
+/// closed.
+fn send_slowly(count: usize, ms: usize, arrived: fn(usize, usize) -> usize) -> (Vec<Option<usize>>, u64) {
+    const BUDGET: u64 = 2_000_000;
+    let (mut sockets, mut backend, ids, _others) = connected(count);
+    sockets.buffers = Buffers::new(Budget::with_allowance(BUDGET, BUDGET));
+    backend.frame_size = 200_000;
+    let (mut events, mut delivered) = (Vec::new(), vec![None; count]);
+    for ms in (0..ms).step_by(10) {
+        let now = Mono(0).after_ms(ms as i64);
+        for (number, (conn, fd)) in ids.iter().enumerate() {
+            let size = arrived(number, ms).min(backend.frame_size + 4);
+            if backend.arrived.insert(*fd, size).unwrap_or(0) < size {
+                sockets.changed(
+                    WatchKey(conn.0),
+                    Readiness { readable: true, ..Readiness::default() },
+                    &mut backend,
+                );
+            }
+        }
+        for _ in 0..4 {
+            sockets.read(now, &mut backend, &mut events);
+            sockets.tick(now, &mut backend, &mut events);
+        }
+        for event in events.drain(..) {
+            if let Event::Frame { conn, .. } = event {
+                delivered[ids.iter().position(|(id, _)| *id == conn).expect("it is known")] = Some(ms);
+            }
+        }
+        let held = sockets.buffers.held_by_node();
+        assert!(held < 2 * BUDGET + 200_004 + count as u64 * (16 << 10), "{held}");
     }
-    sockets.tick(Mono(1).after(pressure::PROGRESS_TIMEOUT), &mut backend, &mut events);
-    assert_eq!(sockets.closed_stalled, 0);
-    sockets.tick(Mono(1).after(pressure::STARVED_TIMEOUT), &mut backend, &mut events);
-    assert_eq!(sockets.closed_stalled, 71 - 32, "stalled connections keep half of the budget");
-    assert!(read_requests(&mut sockets, &mut backend, ids[70].0, ApiKey::Produce, &mut events));
+    (delivered, sockets.closed_stalled)
+}
+
+#[test]
+fn steady_slow_producers_wait_for_request_memory_and_are_not_closed() {
+    // A request takes 40 s.
+    let (delivered, closed_count) = send_slowly(40, 45_000, |_, ms| ms / 500 * 2_500);
+    assert!(closed_count == 0 && delivered.iter().all(Option::is_some), "{closed_count}, {delivered:?}");
+}
+
+#[test]
+fn clients_that_trickle_after_half_a_request_do_not_starve_a_complete_one() {
+    let arrived = |number, ms| match number {
+        0 => usize::from(ms >= 1_000) * usize::MAX,
+        _ => 120_000 + ms / 200,
+    };
+    let (delivered, closed_count) = send_slowly(41, 20_000, arrived);
+    assert!(
+        delivered[0].is_some_and(|ms| ms < 15_000) && closed_count >= 20,
+        "{closed_count}, {delivered:?}"
+    );
+}
+
+#[test]
+fn connection_that_has_met_the_limit_of_a_pass_resumes_in_order_unless_it_is_closed() {
+    let (mut sockets, mut backend, ids, _others) = connected(4);
+    let mut events = Vec::new();
+    ids[..3].iter().rev().for_each(|(conn, _)| sockets.notify_drained(*conn));
+    assert!(sockets.has_work(false));
+    sockets.close(ids[1].0, Ended::Requested, &mut backend, &mut Vec::new());
+    sockets.emit_drained(&mut events);
+    let is_in_order =
+        matches!(events[..], [Event::Drained { conn }, Event::Drained { .. }] if conn == ids[2].0);
+    assert!(is_in_order && !sockets.has_work(false));
 }
 
 #[test]

@@ -8,6 +8,7 @@ mod faults;
 mod full;
 mod hung_disk;
 mod metrics;
+mod names;
 mod network;
 mod operator;
 mod queue;

@@ -2,6 +2,7 @@
 
 mod api_versions;
 mod bench;
+mod closed_connections;
 mod connection_limits;
 mod console_api;
 mod corruption;
@@ -12,9 +13,11 @@ mod full_disk;
 mod group_crash;
 mod groups;
 mod idempotent_retries;
+mod large_groups;
 mod listeners;
 mod log_dirs;
 mod logging;
+mod metadata_storm;
 mod metrics;
 mod plugins;
 mod preallocation;

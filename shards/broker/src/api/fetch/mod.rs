@@ -54,7 +54,7 @@ const OVER_BUDGET_THROTTLE_MS: i32 = 50;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = &FetchRequestView::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let (id, epoch) = (request.session_id, request.session_epoch);
     let by_id = cx.head.version >= 13;
@@ -81,7 +81,7 @@ pub fn on_session_borrowed(
     session: Result<Box<FetchSession>, ErrorCode>,
 ) -> Outcome {
     let Ok(request) = FetchRequestView::decode(&mut Reader::new(body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     match session {
         Ok(session) => {

@@ -14,6 +14,7 @@ use crate::api::fetch::stream::{self, Source, Stream};
 use crate::api::fetch::wait::{FetchEntry, FetchWait};
 use crate::api::leaders::Leaders;
 use crate::api::{Cx, Outcome};
+use crate::connections::close::CloseReason;
 use crate::connections::reply::{self, FileRange};
 use crate::messages::fetch_session::SentPartition as SessionRow;
 use crate::messages::ids::{ListenerId, Requester};
@@ -52,7 +53,7 @@ pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
     if written.is_err() {
         out.truncate(from);
         ranges.files.clear();
-        return Outcome::Close;
+        return Outcome::Close(CloseReason::ResponseTooLarge);
     }
     if ranges.cold.is_empty() {
         return Outcome::Responded(from);

@@ -20,6 +20,7 @@ use storage::checker::CorruptBatch;
 use crate::api::fetch::cold::ColdRange;
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
+use crate::connections::close::CloseReason;
 use crate::connections::reply::FileRange;
 use crate::messages::effect::Effect;
 use crate::messages::ids::{Issuer, PartitionKey, Token};
@@ -193,7 +194,7 @@ pub fn resume(cx: &mut Cx<'_>, mut stream: Box<Stream>) -> Outcome {
         if let Err((range, corrupt)) = send_ready(cx, &mut stream) {
             cx.waiting.cold.release(stream.held());
             report_corruption(cx, &range, corrupt);
-            return Outcome::Close;
+            return Outcome::Close(CloseReason::Corrupt);
         }
         if stream.unsent == 0 && stream.parts.is_empty() {
             return Outcome::Responded(cx.effects.bytes.len());

@@ -186,7 +186,7 @@ impl Described for consumer::DescribedGroup<'static> {
 /// Starts a ListGroups.
 pub fn list(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = ListGroupsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let filter = GroupFilter::new(&request.states_filter, &request.types_filter);
     let gather = dispatch_to_all_led(cx, coordinators::TOPIC, || Request::List(filter.clone()), listed);
@@ -196,7 +196,7 @@ pub fn list(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 fn listed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let mut groups = Vec::new();
     for response in gather.take_responses() {
-        let Response::List(response) = response else { return Outcome::Close };
+        let Response::List(response) = response else { return Outcome::NO_RESULT };
         if response.error_code != ErrorCode::None.code() {
             return cx.respond(response);
         }

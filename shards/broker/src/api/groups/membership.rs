@@ -26,14 +26,18 @@ use protocol::wire::Reader;
 
 use super::{Part, allows, dispatch_all};
 use crate::api::gather::Gather;
-use crate::api::{Cx, Outcome};
+use crate::api::waiting::Wait;
+use crate::api::{Cx, Outcome, PLAIN_REQUEST_SIZE_MAX};
 use crate::coordinators::{group_errors, has_consumer_protocol};
 
 /// Starts a JoinGroup.
 pub fn join(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     match JoinGroupRequest::decode(&mut Reader::new(&body), cx.head.version) {
-        Ok(request) => forward_body(cx, Request::Join(request.into_owned())),
-        Err(_) => Outcome::Close,
+        Ok(request) => {
+            let request = Request::Join(request.into_owned());
+            forward_charged(cx, request, body)
+        }
+        Err(_) => Outcome::MALFORMED,
     }
 }
 
@@ -45,8 +49,11 @@ pub fn sync(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             let error_code = ErrorCode::InconsistentGroupProtocol.code();
             cx.respond(SyncGroupResponse { error_code, ..Default::default() })
         }
-        Ok(request) => forward_body(cx, Request::Sync(request.into_owned())),
-        Err(_) => Outcome::Close,
+        Ok(request) => {
+            let request = Request::Sync(request.into_owned());
+            forward_charged(cx, request, body)
+        }
+        Err(_) => Outcome::MALFORMED,
     }
 }
 
@@ -54,7 +61,7 @@ pub fn sync(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 pub fn heartbeat(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     match HeartbeatRequest::decode(&mut Reader::new(&body), cx.head.version) {
         Ok(request) => forward_body(cx, Request::Heartbeat(request.into_owned())),
-        Err(_) => Outcome::Close,
+        Err(_) => Outcome::MALFORMED,
     }
 }
 
@@ -62,14 +69,14 @@ pub fn heartbeat(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 pub fn leave(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     match LeaveGroupRequest::decode(&mut Reader::new(&body), cx.head.version) {
         Ok(request) => forward_body(cx, Request::Leave(request.into_owned())),
-        Err(_) => Outcome::Close,
+        Err(_) => Outcome::MALFORMED,
     }
 }
 
 /// Starts a ConsumerGroupHeartbeat.
 pub fn consumer_heartbeat(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = ConsumerGroupHeartbeatRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let describes = |topic| cx.client.allows(cx.node, AclOperation::Describe, ResourceType::Topic, topic);
     let rejection = if !has_consumer_protocol(cx.node) {
@@ -92,13 +99,26 @@ fn forward_body(cx: &mut Cx<'_>, request: Request) -> Outcome {
     dispatch_all(cx, vec![part], finish)
 }
 
+/// Like [`forward_body`], for a request that may be as large as a Produce. See [`Gather::frame`].
+fn forward_charged(cx: &mut Cx<'_>, request: Request, body: BytesMut) -> Outcome {
+    let outcome = forward_body(cx, request);
+    if body.len() > PLAIN_REQUEST_SIZE_MAX
+        && let Some(mut wait) = cx.waiting.entry(cx.request)
+        && let Wait::Gather(gather) = wait.get_mut()
+    {
+        gather.frame = Some(body);
+    }
+    outcome
+}
+
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
+    gather.frame = None;
     match gather.take_responses().pop() {
         Some(Response::Join(response)) => cx.respond(response),
         Some(Response::Sync(response)) => cx.respond(response),
         Some(Response::Heartbeat(response)) => cx.respond(response),
         Some(Response::Leave(response)) => cx.respond(response),
         Some(Response::ConsumerHeartbeat(response)) => cx.respond(response),
-        _ => Outcome::Close,
+        _ => Outcome::NO_RESULT,
     }
 }

@@ -114,7 +114,7 @@ impl Collector for Fetch {
         let response = if cx.head.version >= 8 {
             OffsetFetchResponse { groups, ..Default::default() }
         } else {
-            let Some(group) = groups.pop() else { return Outcome::Close };
+            let Some(group) = groups.pop() else { return Outcome::NO_RESULT };
             response_of_one(group)
         };
         sliced::respond(cx, response, entries_count)

@@ -26,7 +26,7 @@ use crate::coordinators::group_errors::uncommitted;
 pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = OffsetCommitRequest::decode(&mut Reader::new(&body), version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let mut request = request.into_owned();
     let may_commit = allows(cx, AclOperation::Read, &request.group_id);
@@ -77,7 +77,7 @@ pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 fn committed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let mut topics: Vec<OffsetCommitResponseTopic<'static>> = Vec::new();
     for response in gather.take_responses() {
-        let Response::Commit(response) = response else { return Outcome::Close };
+        let Response::Commit(response) = response else { return Outcome::NO_RESULT };
         merge(&mut topics, response.topics, |topic| topic.name.clone(), |topic| &mut topic.partitions);
     }
     cx.respond(OffsetCommitResponse { topics, ..Default::default() })
@@ -86,7 +86,7 @@ fn committed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
 /// Starts an OffsetDelete.
 pub fn delete(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = OffsetDeleteRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     if !allows(cx, AclOperation::Delete, &request.group_id) {
         let error_code = ErrorCode::GroupAuthorizationFailed.code();
@@ -123,7 +123,7 @@ pub fn delete(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 fn deleted(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let mut topics: Vec<OffsetDeleteResponseTopic<'static>> = Vec::new();
     for response in gather.take_responses() {
-        let Response::DeleteOffsets(response) = response else { return Outcome::Close };
+        let Response::DeleteOffsets(response) = response else { return Outcome::NO_RESULT };
         if response.error_code != ErrorCode::None.code() {
             // A group-level error replaces all topic results.
             return cx.respond(response);

@@ -37,7 +37,7 @@ pub(super) const TOPIC_DENIED: &str = "Topic authorization failed.";
 /// Starts a ShareGroupHeartbeat.
 pub fn heartbeat(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = ShareGroupHeartbeatRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let mut topics = request.subscribed_topic_names.iter().flatten();
     let error = match check_group(cx, AclOperation::Read, &request.group_id) {
@@ -71,7 +71,7 @@ pub fn describe(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 /// Starts an AlterShareGroupOffsets.
 pub fn alter_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = AlterShareGroupOffsetsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     if let Err(error) = check_group(cx, AclOperation::Read, &request.group_id) {
         let (error_code, error_message) = (error.code(), share_offsets_message(error.code()));
@@ -106,7 +106,7 @@ pub fn alter_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 /// Starts a DeleteShareGroupOffsets.
 pub fn delete_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DeleteShareGroupOffsetsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     if let Err(error) = check_group(cx, AclOperation::Delete, &request.group_id) {
         let (error_code, error_message) = (error.code(), share_offsets_message(error.code()));
@@ -161,7 +161,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
             }
             cx.respond(response)
         }
-        _ => Outcome::Close,
+        _ => Outcome::NO_RESULT,
     }
 }
 

@@ -85,7 +85,7 @@ struct Row {
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DescribeShareGroupOffsetsRequest::decode(&mut Reader::new(&body), cx.head.version)
     else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let whole = request.groups.iter().filter(|group| group.topics.is_none());
     let counts = request.groups.iter().map(|group| {
@@ -95,7 +95,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     if repeats_count(whole.map(|group| &group.group_id)) > REPEATS_COUNT_MAX
         || counts.sum::<usize>() > PARTITIONS_COUNT_MAX
     {
-        return Outcome::Close;
+        return Outcome::EXCESSIVE;
     }
     let (mut groups, mut whole_groups) = (Vec::new(), Vec::new());
     for wanted in request.into_owned().groups {

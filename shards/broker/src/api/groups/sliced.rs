@@ -87,7 +87,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut, decode: Decode, collector: Box<dyn
 }
 
 pub fn on_decoded(cx: &mut Cx<'_>, mut sliced: Box<Sliced>, decoded: Option<DecodedGroups>) -> Outcome {
-    let Some(DecodedGroups { requests, includes_operations }) = decoded else { return Outcome::Close };
+    let Some(DecodedGroups { requests, includes_operations }) = decoded else { return Outcome::MALFORMED };
     (sliced.remaining, sliced.includes_operations) = (requests.into_iter(), includes_operations);
     send_slice(cx, sliced)
 }

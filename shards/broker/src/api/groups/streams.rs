@@ -48,7 +48,7 @@ const FAILURES_COUNT_MAX: usize = 3;
 /// Starts a StreamsGroupHeartbeat.
 pub fn heartbeat(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = StreamsGroupHeartbeatRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     if let Err((error, error_message)) =
         check_group(cx, &request.group_id).and_then(|()| check_topics(cx, &request))
@@ -77,7 +77,7 @@ pub fn describe(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 pub fn update_description(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let reader = &mut Reader::new(&body);
     let Ok(request) = StreamsGroupTopologyDescriptionUpdateRequest::decode(reader, cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let no_plugin = "The broker has no streams group topology description plugin configured.";
     let (error, error_message) = check_group(cx, &request.group_id)
@@ -128,7 +128,7 @@ fn check_topics(cx: &Cx<'_>, request: &StreamsGroupHeartbeatRequest<'_>) -> Resu
 
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let Some(Response::StreamsHeartbeat(mut result)) = gather.take_responses().pop() else {
-        return Outcome::Close;
+        return Outcome::NO_RESULT;
     };
     let mut all = result.response.status.iter_mut().flatten();
     if let Some(status) = all.find(|status| status.status_code == StatusCode::MissingInternalTopics as i8)

@@ -11,6 +11,7 @@ use protocol::{ApiKey, ErrorCode, PartitionIndex};
 
 use super::Requests;
 use crate::api::waiting::{Wait, Wake};
+use crate::connections::close::CloseReason;
 use crate::messages::effect::Effect;
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::partition::{FetchResult, ShardResponse};
@@ -28,7 +29,7 @@ impl Requests {
         let is_stuck =
             |key| node.identity.shared.owners.assigned(key).is_some_and(|owner| node.is_stuck(owner));
         // Only share requests need it, and it walks every partition of the cluster.
-        let (mut handover, mut failed) = (None, Vec::new());
+        let (mut handover, mut failed, mut cut) = (None, Vec::new(), Vec::new());
         for (request, wait) in self.shared.waiting.all() {
             match wait {
                 Wait::Gather(gather) => {
@@ -72,11 +73,15 @@ impl Requests {
                     let handover = handover.get_or_insert_with(|| node.handover());
                     let is_cut = handover.as_ref().zip(usage).is_some_and(|(it, usage)| it.maybe_cut(usage));
                     if is_cut {
+                        cut.push(request);
                         turn.effects.push(Effect::Close { conn: request.conn });
                     }
                 }
                 _ => {}
             }
+        }
+        for request in cut {
+            self.connections.log_close(turn.node, request, CloseReason::StuckShard, turn.effects);
         }
         for (request, wake) in failed {
             self.wake(turn, request, wake);

@@ -72,7 +72,7 @@ impl Row {
 /// Starts a ShareFetch.
 pub fn fetch(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = ShareFetchRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let epoch = request.share_session_epoch;
     let mut wait = match ShareWait::new(cx, request.group_id.as_deref(), request.member_id.as_deref(), epoch)
@@ -130,7 +130,7 @@ pub fn fetch(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 /// Starts a ShareAcknowledge.
 pub fn acknowledge(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = ShareAcknowledgeRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let epoch = request.share_session_epoch;
     let mut wait = match ShareWait::new(cx, request.group_id.as_deref(), request.member_id.as_deref(), epoch)

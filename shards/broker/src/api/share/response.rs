@@ -13,6 +13,7 @@ use protocol::{ApiKey, ErrorCode};
 use super::Row;
 use crate::api::leaders::Leaders;
 use crate::api::{Cx, Outcome};
+use crate::connections::close::CloseReason;
 use crate::connections::reply::{self, FileRange};
 use crate::messages::quota::QuotaKind;
 use crate::messages::share::{BatchSource, Failure, Records};
@@ -55,7 +56,7 @@ pub fn respond(cx: &mut Cx<'_>, mut rows: Vec<Row>, lock_duration_ms: i32) -> Ou
     {
         cx.effects.bytes.truncate(from);
         cx.scratch.pieces.clear();
-        return Outcome::Close;
+        return Outcome::Close(CloseReason::ResponseTooLarge);
     }
     Outcome::Responded(from)
 }

@@ -29,10 +29,10 @@ const FILTERS_COUNT_MAX: usize = 1_000;
 /// Starts a DescribeTransactions.
 pub fn describe(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DescribeTransactionsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     if repeats_count(request.transactional_ids.iter()) > REPEATS_COUNT_MAX {
-        return Outcome::Close;
+        return Outcome::EXCESSIVE;
     }
     let parts = request.transactional_ids.into_iter().map(|id| {
         let is_allowed = allows(cx, AclOperation::Describe, &id);
@@ -65,7 +65,7 @@ const NO_STATE: &str = "Dead";
 /// Starts a ListTransactions.
 pub fn list(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = ListTransactionsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let pattern = match pattern(&request) {
         Ok(pattern) => pattern,
@@ -74,7 +74,7 @@ pub fn list(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         }
     };
     if request.state_filters.len() + request.producer_id_filters.len() > FILTERS_COUNT_MAX {
-        return Outcome::Close;
+        return Outcome::EXCESSIVE;
     }
     if cx.node.topic_named(TRANSACTION_TOPIC).is_none() {
         let unknown = request.state_filters.into_iter().filter(|name| !State::is_known(name));
@@ -104,7 +104,7 @@ fn listed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let pattern = gather.pattern.take();
     let mut all = ListTransactionsResponse::default();
     for response in take_responses(gather) {
-        let Response::ListTransactions(response) = response else { return Outcome::Close };
+        let Response::ListTransactions(response) = response else { return Outcome::NO_RESULT };
         if response.error_code != ErrorCode::None.code() {
             return cx.respond(response);
         }

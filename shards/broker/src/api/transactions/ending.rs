@@ -17,7 +17,7 @@ use crate::coordinators::transaction_errors;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = EndTxnRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let may_end = allows(cx, AclOperation::Write, &request.transactional_id);
     let request = Request::EndTransaction(request.into_owned());
@@ -32,6 +32,6 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     match take_responses(gather).pop() {
         Some(Response::EndTransaction(response)) => cx.respond(response),
-        _ => Outcome::Close,
+        _ => Outcome::NO_RESULT,
     }
 }

@@ -26,7 +26,7 @@ use crate::coordinators::group_errors;
 pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = TxnOffsetCommitRequest::decode(&mut Reader::new(&body), version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let mut request = request.into_owned();
     let may_read =
@@ -96,7 +96,7 @@ fn committed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let version = cx.head.version;
     let mut topics: Vec<TxnOffsetCommitResponseTopic<'static>> = Vec::new();
     for response in gather.take_responses() {
-        let Response::CommitInTransaction(response) = response else { return Outcome::Close };
+        let Response::CommitInTransaction(response) = response else { return Outcome::NO_RESULT };
         merge(&mut topics, response.topics, |topic| topic.name.clone(), |topic| &mut topic.partitions);
     }
     for row in topics.iter_mut().flat_map(|topic| &mut topic.partitions) {

@@ -27,7 +27,7 @@ use crate::coordinators::{self, transaction_errors};
 pub fn add(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = AddPartitionsToTxnRequest::decode(&mut Reader::new(&body), version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let request = request.into_owned();
     if version < 4 {
@@ -103,7 +103,7 @@ fn added(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         let results_by_transaction = results.collect();
         return cx.respond(AddPartitionsToTxnResponse { results_by_transaction, ..Default::default() });
     }
-    let Some(result) = results.next() else { return Outcome::Close };
+    let Some(result) = results.next() else { return Outcome::NO_RESULT };
     let results_by_topic_v3_and_below = result.topic_results;
     cx.respond(AddPartitionsToTxnResponse { results_by_topic_v3_and_below, ..Default::default() })
 }
@@ -111,7 +111,7 @@ fn added(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
 /// Starts an AddOffsetsToTxn, which adds the group's partition of `__consumer_offsets`.
 pub fn add_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = AddOffsetsToTxnRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+        return Outcome::MALFORMED;
     };
     let may_read = |group: &str| cx.client.allows(cx.node, AclOperation::Read, ResourceType::Group, group);
     let denied = if !allows(cx, AclOperation::Write, &request.transactional_id) {
@@ -144,8 +144,10 @@ pub fn add_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 }
 
 fn offsets_added(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let Some(Response::AddPartitions(result)) = take_responses(gather).pop() else { return Outcome::Close };
+    let Some(Response::AddPartitions(result)) = take_responses(gather).pop() else {
+        return Outcome::NO_RESULT;
+    };
     let mut rows = result.topic_results.iter().flat_map(|topic| &topic.results_by_partition);
-    let Some(row) = rows.next() else { return Outcome::Close };
+    let Some(row) = rows.next() else { return Outcome::NO_RESULT };
     cx.respond(AddOffsetsToTxnResponse { error_code: row.partition_error_code, ..Default::default() })
 }

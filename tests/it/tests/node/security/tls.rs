@@ -162,3 +162,19 @@ fn requests_split_into_one_byte_tls_records_are_all_served() {
     assert!(ids.eq((0..COUNT as i32).map(|id| id.to_be_bytes().to_vec())));
     sending.join().unwrap().unwrap();
 }
+
+#[test]
+fn tls_error_after_the_handshake_is_logged_and_a_health_check_is_not() {
+    let store = data("server.pem");
+    let settings = [("ssl.keystore.location", store.as_str())];
+    let mut node = started(super::node("SSL", &settings));
+    drop(TcpStream::connect(node.external()).expect("it listens"));
+    drop(connect(&node, &client("")).expect("the handshake succeeds"));
+    let mut connection = connect(&node, &client("")).expect("the handshake succeeds");
+    connection.versions().expect("a response");
+    let mut stream = connection.stream();
+    stream.write_all(&[&[23, 3, 3, 0, 32][..], &[0; 32]].concat()).expect("it is open");
+    let address = format!("client={} ", stream.local_addr().expect("it is bound"));
+    wait_for_line(&mut node, &["TLS has failed after the handshake", &address, "error="]);
+    assert_eq!(node.times_logged("closing the connection"), 1);
+}
