@@ -144,6 +144,8 @@ pub struct Sockets {
 
 /// Connections of a removed listener that are closed per turn.
 const CLOSED_PER_TURN_MAX: usize = 64;
+/// In a storm most deferred connections are deferred again, which must not cost more than the responses.
+const DRAINED_PER_TURN_MAX: usize = 512;
 /// Reading from a connection pauses above this many unsent bytes. Kafka mutes a connection until its response
 /// is sent; Corelog keeps reading requests as long as the client keeps reading responses.
 const UNSENT_SIZE_MAX: usize = 256 << 10;
@@ -464,7 +466,8 @@ impl Sockets {
     /// Called at most once a turn: connections that keep meeting the limit of a pass must leave the loop time
     /// for other clients.
     pub fn emit_drained(&mut self, events: &mut Vec<Event>) {
-        let open = self.drained.drain(..).filter(|id| self.table.get(*id).is_some());
+        let count = self.drained.len().min(DRAINED_PER_TURN_MAX);
+        let open = self.drained.drain(..count).filter(|id| self.table.get(*id).is_some());
         events.extend(open.map(|conn| Event::Drained { conn }));
     }
 

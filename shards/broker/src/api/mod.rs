@@ -314,7 +314,7 @@ pub fn head(
     out: &mut Vec<u8>,
 ) -> Result<(RequestHead, usize), Outcome> {
     let mut reader = Reader::new(frame);
-    let header = RequestHeader::decode(&mut reader).map_err(|_| Outcome::MALFORMED)?;
+    let header = RequestHeader::decode(&mut reader).map_err(|_| header_error(frame))?;
     client.set_id(header.client_id);
     let unsupported = || Outcome::Close(CloseReason::Unsupported(header.key, header.version));
     let key = ApiKey::try_from(header.key).map_err(|_| unsupported())?;
@@ -331,6 +331,18 @@ pub fn head(
         }
         _ if key == ApiKey::ApiVersions => Err(api_versions::reject_version(kind, head, out)),
         _ => Err(unsupported()),
+    }
+}
+
+/// The layout of a header depends on its API key, so one with an unknown key cannot be decoded.
+#[cold]
+fn header_error(frame: &[u8]) -> Outcome {
+    let mut reader = Reader::new(frame);
+    match (reader.i16(), reader.i16()) {
+        (Ok(key), Ok(version)) if ApiKey::try_from(key).is_err() => {
+            Outcome::Close(CloseReason::Unsupported(key, version))
+        }
+        _ => Outcome::MALFORMED,
     }
 }
 

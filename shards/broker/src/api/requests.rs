@@ -24,7 +24,6 @@ use super::waiting::{Wait, Waiting, Wake};
 use super::{Cx, Outcome, Scratch, fetch};
 use crate::broker_lifecycle::auto_create::AutoCreate;
 use crate::connections::auth::Admission;
-use crate::connections::close::CloseReason;
 use crate::connections::{Connections, Reply, Start};
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
@@ -484,7 +483,7 @@ impl Requests {
                     }
                     outcome
                 }
-                Err(outcome @ Outcome::Close(CloseReason::Unsupported(..))) => {
+                Err(outcome @ Outcome::Close(_)) => {
                     super::unsupported::maybe_log(now, turn.node, client, &frame, turn.effects);
                     outcome
                 }

@@ -64,7 +64,7 @@ const READING_AHEAD_COUNT_MAX: usize = 8;
 const UNSENT_SIZE_MAX: usize = 256 << 10;
 /// Once a pass has produced this many response bytes, only Produces and followers' requests start in it. The
 /// others resume in one pass of each turn, so a storm of large responses delays a Produce by only a few.
-pub const PASS_SIZE_MAX: usize = 256 << 10;
+pub const PASS_SIZE_MAX: usize = 128 << 10;
 
 /// Limits on the size and count of pooled buffers for out-of-order responses.
 const SPARE_SIZE_MAX: usize = 4 << 10;

@@ -128,6 +128,8 @@ fn unsent_responses_block_requests_until_the_connection_drains() {
         let mut started = 0;
         while let Some(Start { request, .. }) = connections.start_next(Mono(0), CONN, effects) {
             reply(connections, request, &[0; SIZE], effects);
+            // Each response has a pass of its own.
+            effects.bytes.clear();
             started += 1;
         }
         started
@@ -139,7 +141,6 @@ fn unsent_responses_block_requests_until_the_connection_drains() {
     assert!(connections.start_next(Mono(0), CONN, &mut effects).is_none());
     assert_eq!(drains_count(&effects), 1);
     connections.on_drained(CONN);
-    effects.bytes.clear();
     assert_eq!(start_all(&mut connections, &mut effects), UNSENT_SIZE_MAX / SIZE + 1);
     assert_eq!(drains_count(&effects), 2);
     // A disconnect drops the queued requests.

@@ -183,7 +183,7 @@ impl Quorum {
                     None => return,
                 }
             }
-            Err(outcome @ api::Outcome::Close(CloseReason::Unsupported(..))) => {
+            Err(outcome @ api::Outcome::Close(_)) => {
                 api::unsupported::maybe_log(now.mono, &mut self.node, client, frame, effects);
                 outcome
             }

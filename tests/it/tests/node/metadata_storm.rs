@@ -17,7 +17,7 @@ fn describe() -> Vec<u8> {
     frame(&[&[0, 32, 0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 20][..], &broker.repeat(20), &[1]].concat())
 }
 
-/// The request log gives the order in which the responses were sent, whenever the test reads them.
+/// All requests arrive while the node is stopped, so their times in the request log give their order.
 #[test]
 fn produce_overtakes_most_of_a_storm_of_large_responses() {
     let mut node = Node::up("storm", &[("corelog.shards", "1"), BACKLOG]);
@@ -34,9 +34,15 @@ fn produce_overtakes_most_of_a_storm_of_large_responses() {
     node.signal("CONT");
     clients.iter_mut().for_each(|client| assert_eq!(next(client).letter(), 'a'));
     assert_eq!(produced(&next(&mut producer)), 0);
-    node.wait_until("the Produce is logged", |node| node.times_logged("requestApiKey=0 ") == 1);
-    let log = std::fs::read_to_string(node.log_file()).expect("it is there");
-    let (before, _) = log.split_once("requestApiKey=0 ").expect("it was found above");
-    let ahead_count = before.matches("requestApiKey=32 ").count();
-    assert!(ahead_count <= 10, "{ahead_count} responses were sent first");
+    node.wait_until("all are logged", |node| node.times_logged("requestApiKey=32 ") >= CLIENTS_COUNT);
+    node.stop();
+    let log = node.log();
+    let times_ms = |api: &str, field: &str| -> Vec<f64> {
+        let lines = log.lines().filter(|line| line.contains(api));
+        lines.filter_map(|line| line.split_once(field)?.1.split(' ').next()?.parse().ok()).collect()
+    };
+    let produce_ms = times_ms("requestApiKey=0 ", "totalTimeMs=")[0];
+    let queued_ms = times_ms("requestApiKey=32 ", "requestQueueTimeMs=");
+    let later_count = queued_ms.iter().filter(|ms| **ms > produce_ms).count();
+    assert!(later_count >= CLIENTS_COUNT - 15, "{produce_ms} beside {queued_ms:?}");
 }
