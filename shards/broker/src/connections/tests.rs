@@ -128,6 +128,8 @@ fn unsent_responses_block_requests_until_the_connection_drains() {
         let mut started = 0;
         while let Some(Start { request, .. }) = connections.start_next(Mono(0), CONN, effects) {
             reply(connections, request, &[0; SIZE], effects);
+            // Each response has a pass of its own.
+            effects.bytes.clear();
             started += 1;
         }
         started
@@ -144,6 +146,16 @@ fn unsent_responses_block_requests_until_the_connection_drains() {
     // A disconnect drops the queued requests.
     connections.on_closed(CONN);
     assert!(connections.is_empty());
+}
+
+#[test]
+fn pass_with_many_response_bytes_starts_only_produces() {
+    for (frame, starts) in [(produce(), true), (other(), false)] {
+        let (mut connections, mut effects) = (connections(), Effects::default());
+        effects.bytes.resize(1 << 20, 0);
+        assert_eq!(connections.start(Mono(0), CONN, Some(frame), &mut effects).is_some(), starts);
+        assert_eq!(matches!(effects.list.last(), Some(Effect::Drain { .. })), !starts);
+    }
 }
 
 #[test]
