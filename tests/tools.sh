@@ -20,11 +20,15 @@ debian_package() {
     kadmin.local) echo krb5-admin-server;;
     busybox) echo busybox-static;;
     nc.openbsd) echo netcat-openbsd;;
+    docker | dockerd) echo docker.io;;
+    # Debian 12 has only Compose 1.
+    docker-compose) ;;
     ip) echo iproute2;;
     ps) echo procps;;
     dpkg-deb | dpkg-shlibdeps) echo dpkg-dev;;
     qemu-system-x86_64) echo qemu-system-x86 ovmf;;
     depmod) echo kmod;;
+    keycloak) ;;
     mcopy) echo mtools;;
     mkfs.fat) echo dosfstools;;
     mkfs.ext4) echo e2fsprogs;;
@@ -35,7 +39,11 @@ debian_package() {
     systemd-analyze) echo systemd;;
     man) echo man-db;;
     aarch64-linux-gnu-gcc) echo gcc-aarch64-linux-gnu;;
+    qemu-aarch64) echo qemu-user;;
+    mkfs.xfs) echo xfsprogs;;
     musl-gcc) echo musl-tools;;
+    tinyproxy) echo tinyproxy-bin;;
+    minio | azurite-blob) ;;
     cargo | cargo-deny | rustup | helm | etcd | kube-apiserver | weed | apt-get | */*) ;;
     *) echo "$1";;
   esac
@@ -67,11 +75,30 @@ fetch_debian() {
   write_launcher "$1" "$root/$2" "$(printf 'export LD_LIBRARY_PATH=%q' "${libraries%:}")" "${@:3}"
 }
 
+# fetch_keycloak VERSION: also runs its build step, which would otherwise slow down every start.
+fetch_keycloak() {
+  local home=$TOOLS/keycloak-$1 archive=$TOOLS/keycloak-quarkus-dist-$1.tar.gz
+  local options="-Xmx700m -XX:+UseSerialGC -XX:TieredStopAtLevel=1"
+  # Keycloak would look for SSSD on the host's D-Bus, which a network namespace does not hide.
+  local bus=unix:path=$home/no-bus
+  (cd "$TOOLS" && mvn -q -B dependency:copy "-Dartifact=org.keycloak:keycloak-quarkus-dist:$1:tar.gz" -DoutputDirectory=.) &&
+    tar -xzf "$archive" -C "$TOOLS" --no-same-owner && rm "$archive" &&
+    JAVA_OPTS=$options DBUS_SYSTEM_BUS_ADDRESS=$bus unshare -Urn "$home/bin/kc.sh" build --db=dev-mem || return
+  write_launcher keycloak "$home/bin/kc.sh" "$(printf 'export JAVA_OPTS=%q DBUS_SYSTEM_BUS_ADDRESS=%q' "$options" "$bus")"
+}
+
 # fetch_conda NAME PACKAGE
 fetch_conda() {
   local prefix=$TOOLS/conda/$2
   [ -x "$prefix/bin/$1" ] || micromamba create -y -q -p "$prefix" -c conda-forge "$2" || return
   write_launcher "$1" "$prefix/bin/$1"
+}
+
+# fetch_npm NAME PACKAGE
+fetch_npm() {
+  local prefix=$TOOLS/npm/$1
+  [ -x "$prefix/node_modules/.bin/$1" ] || npm install --prefix "$prefix" --ignore-scripts --no-audit --no-fund "$2" || return
+  write_launcher "$1" "$prefix/node_modules/.bin/$1"
 }
 
 fetch_tool() {
@@ -89,10 +116,15 @@ fetch_tool() {
       [ -e "/$plugins/libgssapiv2.so" ] || [ -e /usr/lib64/sasl2/libgssapiv2.so ] ||
         { unpack_debian "$1" "$plugins/libgssapiv2.so" && export SASL_PATH=$TOOLS/debian/$plugins; };;
     weed) fetch_conda "$1" seaweedfs;;
+    minio) fetch_conda "$1" minio-server;;
+    tinyproxy) fetch_debian "$1" "usr/bin/$1";;
+    azurite-blob) fetch_npm "$1" azurite@3.37.0;;
     cargo-deny) fetch_conda "$1" "$1" || cargo install -q --locked --root "$TOOLS" "$1";;
+    docker-compose) fetch_conda "$1" "$1";;
     etcd) fetch_conda "$1" "$1";;
     kube-apiserver) fetch_conda "$1" kubernetes-server;;
     helm) fetch_conda "$1" kubernetes-helm;;
+    keycloak) fetch_keycloak 26.7.3;;
     *) return 1;;
   esac
 }

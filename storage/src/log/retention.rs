@@ -66,6 +66,12 @@ impl Log {
         }
     }
 
+    /// Deletes the oldest segments whose files were removed and that have a finished copy.
+    pub fn delete_removed_copies(&mut self, now: Now, remote: &RemoteLog) {
+        let end = self.removed_end();
+        self.delete_while(now, Some(remote), |_, next| next.is_some() && next <= end);
+    }
+
     /// The log start offset that results from dropping the closed local segments that breach `retention.ms`
     /// or `retention.bytes`, whether or not they were copied to remote storage. `remote` is the index of
     /// remote segments, if it is loaded.
@@ -166,7 +172,8 @@ impl Log {
         self.files_new = true;
     }
 
-    fn delete_below_start(&mut self, now: Now) -> usize {
+    /// Deletes the segments below the log start offset, and returns their number.
+    pub fn delete_below_start(&mut self, now: Now) -> usize {
         let start = self.log_start;
         self.delete_while(now, None, |_, next| next.is_some_and(|base| base <= start))
     }
@@ -244,12 +251,12 @@ impl Log {
                 segment.base
             })
             .collect();
+        let first = self.segments.front().expect("the active segment was rolled before its deletion").base;
         self.work.retain(|work| match work {
-            Work::Finish(finish) => !bases.contains(&finish.segment),
-            Work::Sidecars(write) => !bases.contains(&write.segment),
+            Work::Finish(finish) => finish.segment >= first,
+            Work::Sidecars(write) => write.segment >= first,
             Work::Epochs { .. } | Work::Delete(_) => true,
         });
-        let first = self.segments.front().expect("the active segment was rolled before its deletion").base;
         self.enqueue_delete(bases, begin);
         if remote.is_some() {
             self.holes.retain(|hole| hole.end > first);
@@ -276,7 +283,9 @@ impl Log {
 
     /// Records that the files of deleted segments have been renamed.
     pub fn deleted(&mut self, segments: &DeleteSegments) {
-        self.pending_deletes.retain(|base| !segments.bases.contains(base));
+        for base in &segments.bases {
+            self.pending_deletes.remove(base);
+        }
     }
 
     /// Each deletion repeats the earlier ones that may have failed, so a newer segment is never renamed
@@ -284,7 +293,7 @@ impl Log {
     fn enqueue_delete(&mut self, bases: Vec<Offset>, begin: Option<(PathBuf, Piece)>) {
         let delay_ms = self.config.file_delete_delay_ms;
         self.pending_deletes.extend(bases);
-        let bases = self.pending_deletes.clone();
+        let bases = self.pending_deletes.iter().copied().collect();
         self.work.push_back(Work::Delete(DeleteSegments { dir: self.dir.clone(), bases, delay_ms, begin }));
     }
 }

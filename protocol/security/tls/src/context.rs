@@ -171,6 +171,12 @@ impl Context {
         connection.map(|it| Session::new(it.into())).map_err(|error| error.to_string())
     }
 
+    /// The client's side for an asynchronous library that runs rustls itself.
+    #[must_use]
+    pub fn client_config(&self) -> Arc<ClientConfig> {
+        Arc::clone(&self.client)
+    }
+
     /// Starts the client side of a connection without host name verification.
     pub(crate) fn connect_to_any_host(&self) -> Result<Session, String> {
         let mut config = ClientConfig::clone(&self.client);
@@ -245,8 +251,7 @@ impl ResolvesClientCert for Keys {
 ///
 /// rustls uses an AES-GCM key for 2^24 records, which is 4.7 hours at 1,000 responses a second. TLS 1.3 then
 /// updates the key. TLS 1.2 cannot, so rustls would close the connection; the JDK keeps it open.
-#[must_use]
-pub fn crypto_provider() -> CryptoProvider {
+fn crypto_provider() -> CryptoProvider {
     static UNLIMITED: LazyLock<Vec<Tls12CipherSuite>> = LazyLock::new(|| {
         let unlimited = |suite: &SupportedCipherSuite| {
             let SupportedCipherSuite::Tls12(suite) = *suite else { return None };

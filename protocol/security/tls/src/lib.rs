@@ -14,6 +14,7 @@ mod path;
 pub mod principal;
 #[cfg(test)]
 mod properties;
+pub mod proxy;
 mod replacement;
 mod session;
 mod settings;
@@ -23,7 +24,7 @@ mod stores;
 mod verdicts;
 mod verifier;
 
-pub use context::{Context, crypto_provider};
+pub use context::Context;
 pub use session::Session;
 pub use settings::{CRL_LOCATION, ClientAuth, Settings};
 pub use stores::private_key;
