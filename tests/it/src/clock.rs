@@ -1,4 +1,4 @@
-//! Steps the clocks of several nodes together, and reads their live heap, through the preload library `clock.c`.
+//! Steps the clocks of several nodes together, and reads their live heap. `clock.c` is preloaded for that.
 //!
 //! A wait that has begun is not shortened: a node notices a step when it next wakes up.
 

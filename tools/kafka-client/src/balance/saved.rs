@@ -5,8 +5,8 @@
 //! - A run of a saved plan makes no move that is not in it.
 //! - It begins only if the brokers and its own partitions have not changed, other than by its moves, and all
 //!   of the moves left can start. So an interrupted run continues.
-//! - Other topics and partitions may have come, gone or moved, since each move is checked for free space. They
-//!   may not be moving now, since that check does not count their pending copies.
+//! - Other topics and partitions may have come, gone or moved, since each move is checked for free space.
+//!   They may not be moving now, since that check does not count their pending copies.
 
 use super::moves::{self, name, targets};
 use super::snapshot::Snapshot;
