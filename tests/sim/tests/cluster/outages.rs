@@ -217,8 +217,8 @@ fn a_refusal_does_not_fence_a_quorum_leader_that_has_responded_since() {
     // The listener refuses every dial of the series, so only the leader's responses disprove that.
     simulation.interrupt_proxy(active, 4_500);
     assert_eq!(simulation.controller(), active);
-    simulation.inflict(active, FaultKind::Partition(ISOLATED), 5_000);
-    simulation.assert_stays_unfenced(active, 4_500);
+    simulation.inflict(active, FaultKind::Partition(ISOLATED), 7_000);
+    simulation.assert_stays_unfenced(active, 6_500);
     assert_ne!(simulation.controller(), active);
     simulation.settle();
 }
@@ -226,11 +226,13 @@ fn a_refusal_does_not_fence_a_quorum_leader_that_has_responded_since() {
 #[test]
 fn a_refusal_does_not_fence_a_silent_quorum_leader_that_accepts_connections_again() {
     let (mut simulation, active) = combined_nodes();
-    simulation.inflict(active, FaultKind::Freeze(None), 5_000);
-    // This delays the election until the proxy is back, between two dials of the series.
-    simulation.inflict((active + 1) % 3, FaultKind::Freeze(None), 1_500);
-    simulation.interrupt_proxy(active, 1_300);
-    simulation.assert_stays_unfenced(active, 3_600);
+    simulation.inflict(active, FaultKind::Freeze(None), 7_000);
+    // Both standbys are refused, and can hold their election only when the proxy is back.
+    let apart = Reach { others: 1 << ((active + 2) % 3), ..ISOLATED };
+    simulation.inflict((active + 1) % 3, FaultKind::Partition(apart), 1_200);
+    simulation.interrupt_proxy(active, 1_100);
+    assert_eq!(simulation.controller(), active);
+    simulation.assert_stays_unfenced(active, 5_500);
     assert_ne!(simulation.controller(), active);
     simulation.settle();
 }
