@@ -9,9 +9,8 @@ import re
 import urllib.request
 
 import yaml
-from engine import REPOSITORY, certificates, sh
-
 from dockerd.case import Case, Project, inspect, log_of
+from engine import REPOSITORY, certificates, sh
 
 
 def get(url):

@@ -8,9 +8,8 @@ import statistics
 import time
 from datetime import datetime
 
-from engine import sh, temporary, wait_until
-
 from dockerd.case import Case, Project, docker, inspect, log_of
+from engine import sh, temporary, wait_until
 
 PORTS = {1: 9092, 2: 9102, 3: 9112}
 KILLS = int(os.environ.get("DOCKER_KILLS", "20"))

@@ -3,9 +3,8 @@
 import re
 import subprocess
 
-from engine import REPOSITORY, TIMEOUT_S, sh, wait_until
-
 from dockerd.case import Case, checkout, docker, inspect
+from engine import REPOSITORY, TIMEOUT_S, sh, wait_until
 
 BLOCKS = re.findall(r"^```sh\n(.*?)^```", (REPOSITORY / "docs/container.md").read_text(), re.DOTALL | re.MULTILINE)
 

@@ -4,11 +4,10 @@ import os
 import subprocess
 from pathlib import Path
 
-from engine import TIMEOUT_S, sh
-from testcontainers.community.kafka import KafkaContainer
-
 from dockerd.case import Case
 from dockerd.test_manual import block
+from engine import TIMEOUT_S, sh
+from testcontainers.community.kafka import KafkaContainer
 
 
 class Testcontainers(Case):
