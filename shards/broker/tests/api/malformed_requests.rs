@@ -59,7 +59,7 @@ fn a_truncated_request_is_logged_with_its_client_id() {
     let half = rig.send_body(conn, ApiKey::Metadata, 12, &[9]);
     assert!(rig.is_closed(half));
     let line = "closing the connection client=127.0.0.9:1024 id=rig software=rig-client 1.2 \
-                principal=User:ANONYMOUS listener=PLAINTEXT api=Metadata version=12";
+                principal=User:ANONYMOUS listener=PLAIN api=Metadata version=12";
     assert_eq!(rig.lines(line), 1);
 }
 
