@@ -17,7 +17,17 @@ import sys
 import tempfile
 from pathlib import Path
 
-from steps import TIMEOUT_SECONDS, assert_no_error, assert_same, consume, passed, produce, records, run, wait_for
+from steps import (
+    TIMEOUT_SECONDS,
+    assert_no_error,
+    assert_same,
+    consume,
+    passed,
+    produce,
+    records,
+    run,
+    wait_for,
+)
 
 ADDRESS = "127.0.0.1:9092"
 SERVER = ("--bootstrap-server", ADDRESS)
@@ -101,20 +111,20 @@ def mixed_cluster(arm, x86):
         for topic in written:
             wait_for_isr(topic, {1, 2, 3})
         run(x86, "leader-election", *SERVER, "--election-type", "preferred", "--all-topic-partitions")
-        for topic in written:
+        for topic, expected in written.items():
             # The checksum of a short batch takes another path on each architecture.
             batches = [(records(f"{seed} {topic} {size}", 3, size), "-X", "batch.num.messages=1") for size in [2, 61, 500]]
             batches += [(records(f"{seed} {topic} {it}", 50, 1000), "-z", it) for it in ["none", "gzip", "snappy", "lz4", "zstd"]]
             for lines, *options in batches:
                 produce(ADDRESS, topic, lines, *options)
-                written[topic] += lines
-            assert_same(consume(ADDRESS, topic), written[topic])
+                expected.extend(lines)
+            assert_same(consume(ADDRESS, topic), expected)
 
     start_nodes(1, 2, 3)
     for replicas in ["1:2:3", "2:3:1", "3:1:2"]:
         topic = f"led-by-{replicas[0]}"
         run(x86, "topics", *SERVER, "--create", "--topic", topic, "--replica-assignment", replicas)
-        written[topic] = b""
+        written[topic] = bytearray()
     write_and_read(0)
     passed("a cluster of both architectures")
 
@@ -125,7 +135,6 @@ def mixed_cluster(arm, x86):
         else:
             stop(nodes[id])
         assert_no_error(Path(f"node-{id}.log").read_text())
-        # The node must open its files, not fetch them again.
         files = {path: path.read_bytes() for path in Path(f"cluster/node-{id}").glob("*/led-by-*/*.log")}
         assert len(files) == len(written), files.keys()
         binaries[id] = x86 if binaries[id] == arm else arm
