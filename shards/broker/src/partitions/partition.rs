@@ -63,6 +63,7 @@ struct Produce {
     requester: Requester,
     /// The batch is a transaction marker.
     is_marker: bool,
+    is_idempotent: bool,
     /// Exclusive.
     end: Offset,
     base: Offset,
@@ -119,6 +120,9 @@ pub struct Partition {
     pub in_doubt: Map<ProducerId, Offset>,
     /// Stays set until the log has no hole.
     pub has_resigned_for_hole: bool,
+    /// The oldest files are gone with the rest of the log, or while this replica led. So it fetches their
+    /// records again, whatever the topic (`removed_start`).
+    pub(super) refetches_start: bool,
     /// Whether the partition is in `Partitions::dirty`.
     pub dirty: bool,
     pub(super) schedule: ScheduleState,
@@ -169,6 +173,7 @@ impl Partition {
             producers_dropped: 0,
             in_doubt: Map::default(),
             has_resigned_for_hole: false,
+            refetches_start: false,
             dirty: false,
             schedule: ScheduleState::default(),
             idle,
@@ -245,6 +250,7 @@ impl Partition {
                 return self.await_original(Produce {
                     requester,
                     is_marker: false,
+                    is_idempotent: true,
                     end: seen.last_offset.plus(1),
                     base: seen.first_offset(),
                     log_append_time: seen.timestamp,
@@ -267,6 +273,7 @@ impl Partition {
         let produce = Produce {
             requester,
             is_marker: false,
+            is_idempotent: info.producer_id.0 >= 0,
             end,
             base,
             log_append_time,
@@ -325,6 +332,7 @@ impl Partition {
         let waiting = Produce {
             requester,
             is_marker: true,
+            is_idempotent: true,
             end,
             base,
             log_append_time,
