@@ -107,13 +107,14 @@ fn fetch(kind: Kind, path: &str, retry_time: Duration) -> Result<Props, String> 
         }
         backoff = BACKOFF_MAX.min(backoff * 2);
     };
-    match response.status {
+    let result: Result<Props, String> = match response.status {
         200 => data(kind, &response.body).ok_or_else(|| "the API server's response is malformed".into()),
         401 => Err("the API server rejected the token (HTTP 401)".into()),
         403 => Err("the service account may not get it (HTTP 403)".into()),
         404 => Err("it does not exist (HTTP 404)".into()),
-        status => Err(format!("{}: the API server responded with HTTP {status}", client.server(&url))),
-    }
+        status => Err(format!("the API server responded with HTTP {status}")),
+    };
+    result.map_err(|cause| format!("{cause}; the server is {}", client.server(&url)))
 }
 
 /// `None` if the result is final. The last attempt starts when no time is `left`.

@@ -136,8 +136,11 @@ fn secrets_and_config_maps_reach_a_node_its_dynamic_config_and_a_tool() {
 fn a_kubernetes_config_provider_error_gives_its_cause_but_never_the_token() {
     let (port, folder) = (mock(resources), Folder::new("pod"));
     let (other_ca, http) = (data("other-ca.crt"), format!("http://127.0.0.1:{port}"));
+    let server_port = format!(":{port}");
     for (path, variable, cause) in [
         ("forbidden", None, "Could not read the Secret forbidden: the service account may not get it"),
+        ("absent", None, "(HTTP 404); the server is "),
+        ("absent", None, server_port.as_str()),
         ("garbage", None, "response is malformed"),
         ("kafka/../configmaps/site", None, "the path must be NAMESPACE/NAME"),
         ("node", Some(("KUBERNETES_AUTH_TOKEN", "wrong-secret")), "rejected the token"),
