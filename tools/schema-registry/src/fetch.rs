@@ -113,30 +113,33 @@ impl<'a> Load<'a> {
     }
 
     fn json(&self, path: &str) -> Result<Option<Value>, SchemaError> {
-        let response = self.get(path)?;
+        let (response, server) = self.get(path)?;
         match response.status {
             200 => Ok(Some(serde_json::from_slice(&response.body).unwrap_or_default())),
             404 => Ok(None),
-            401 => Err(unavailable("it needs valid credentials (HTTP 401)")),
-            300..=399 => Err(unavailable("it returned a redirect, which is not followed")),
-            status => Err(self.unusable(&format!("the registry returned HTTP {status}"))),
+            401 => Err(unavailable(&format!("{server} needs valid credentials (HTTP 401)"))),
+            300..=399 => Err(unavailable(&format!("{server} returned a redirect, which is not followed"))),
+            status => Err(self.unusable(&format!("the registry at {server} returned HTTP {status}"))),
         }
     }
 
-    /// Tries each server once.
-    fn get(&self, path: &str) -> Result<Response, SchemaError> {
+    /// Tries each server once. Returns the response, and its server as a message names it.
+    fn get(&self, path: &str) -> Result<(Response, String), SchemaError> {
         let Endpoint { servers, preferred, client } = self.endpoint;
         let mut failure = unavailable("the requests timed out");
         let order = servers.iter().enumerate().cycle().skip(preferred.load(Ordering::Relaxed));
         for (index, server) in order.take(servers.len()).take_while(|_| Instant::now() < self.deadline) {
             let headers = Vec::from_iter(server.headers.iter().map(|(name, value)| (*name, value.as_str())));
+            let name = client.server(&server.url);
             failure = match client.get(&format!("{}{path}", server.url), &headers) {
                 Ok(Response { status: status @ (408 | 429 | 502..), .. }) => {
-                    unavailable(&format!("{} returned HTTP {status}", client.server(&server.url)))
+                    unavailable(&format!("{name} returned HTTP {status}"))
                 }
                 // One schema can cause this, and must not keep the others from loading.
-                Ok(Response { status: 500, .. }) => self.unusable("the registry returned HTTP 500"),
-                Ok(response) => return Ok(response),
+                Ok(Response { status: 500, .. }) => {
+                    self.unusable(&format!("the registry at {name} returned HTTP 500"))
+                }
+                Ok(response) => return Ok((response, name)),
                 Err(cause) if cause.contains("the response is larger") => return Err(self.too_large()),
                 Err(cause) => unavailable(&cause),
             };

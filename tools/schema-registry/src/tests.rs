@@ -75,6 +75,16 @@ fn bad_response_gives_a_message_after_bounded_requests() {
     check(|index| document(&[&index.to_string()]), "more than 100 references", 101);
 }
 
+#[test]
+fn status_error_names_the_server() {
+    for status in [302, 401, 403, 500, 503] {
+        let (url, _requests) = serve(move |_| (status, String::new()));
+        let error =
+            configure(&[("url", &url)]).unwrap().schema(1.into(), "t-value", LONG).unwrap_err().to_string();
+        assert!(error.contains(url.trim_start_matches("http://")), "{error}");
+    }
+}
+
 /// The paths that were requested since the last call.
 fn paths(requests: &Receiver<String>) -> Vec<String> {
     requests.try_iter().map(|request| request.split(' ').nth(1).unwrap().to_owned()).collect()

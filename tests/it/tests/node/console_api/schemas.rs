@@ -95,7 +95,7 @@ fn schema_id_is_resolved_in_the_context_of_the_topics_subject() {
 
 #[test]
 fn filters_tell_event_types_apart_compare_numbers_and_reject_other_syntax() {
-    let (node, api, _) = with_registry(vec![
+    let (node, api, url) = with_registry(vec![
         ("/schemas/ids/1", avro(&json!([record("shop.Placed", "order"), record("shop.Cancelled", "order")]))),
         ("/schemas/ids/2", avro(&record("shop.Paid", "order"))),
         ("/schemas/ids/5", json!(403)),
@@ -134,7 +134,10 @@ fn filters_tell_event_types_apart_compare_numbers_and_reject_other_syntax() {
     }
     assert_eq!(
         find(&api, "t", ("text", ""), "key/decoded/schemaId key/decoded/json key/decoded/error").unwrap()[0],
-        "5 92307457 Schema 5 cannot be used: the registry returned HTTP 403."
+        format!(
+            "5 92307457 Schema 5 cannot be used: the registry at {} returned HTTP 403.",
+            url.trim_start_matches("http://")
+        )
     );
 }
 
