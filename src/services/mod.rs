@@ -36,7 +36,7 @@ pub trait Service: Send {
     }
 
     /// Does one round of work, and returns the delay until the next. A round that fails drops its clients, so
-    /// that the next one starts with new connections and credentials.
+    /// that the next one starts with new connections and credentials. A valid token may be kept.
     fn run_round(&mut self, context: &Context) -> Result<Duration, Failure>;
 }
 

@@ -45,6 +45,16 @@ impl Security {
         Self { tls: self.tls.clone(), login: None }
     }
 
+    /// The same settings, with the OAuth token or the Kerberos ticket that `previous` holds.
+    #[must_use]
+    pub fn with_tokens_of(&self, previous: &Self) -> Self {
+        let mut security = self.clone();
+        if let (Some((_, own)), Some((_, kept))) = (&mut security.login, &previous.login) {
+            own.clone_from(kept);
+        }
+        security
+    }
+
     #[must_use]
     pub fn has_tls(&self) -> bool {
         self.tls.is_some()

@@ -3,7 +3,8 @@
 //! Invariants:
 //! - a round queries the shards for one view, with fewer parts than a scrape;
 //! - at most one round is buffered: a failed round is dropped with its producer, and the rates of the next
-//!   one cover its time too.
+//!   one cover its time too;
+//! - the next producer keeps the OAuth token, unless the round was denied.
 
 mod config;
 mod cpu;
@@ -16,6 +17,7 @@ pub use config::{CLASS, PRODUCER_PREFIX, is_enabled, is_key, warning};
 use crate::os::wall_clock;
 use crate::services::{Context, Failure, Service};
 use crate::view::{Parts, State, View};
+use client::Security;
 use config::Config;
 use kafka_client::failure::Exception;
 use kafka_client::producer::{Producer, ProducerRecord};
@@ -29,6 +31,8 @@ pub struct Reporter {
     is_checked: bool,
     cpus_count: usize,
     producer: Option<Producer<()>>,
+    /// That of the last producer, for its token.
+    security: Security,
     /// The view of the last successful round, without partitions.
     baseline: Option<View>,
 }
@@ -46,22 +50,17 @@ impl Reporter {
             is_checked: false,
             cpus_count: cpus.map_or_else(cpu::allowed_count, <[usize]>::len),
             producer: None,
+            security: Security::default(),
             baseline: None,
         }
     }
-}
 
-impl Service for Reporter {
-    fn name(&self) -> &'static str {
-        "cruise-control"
-    }
-
-    fn run_round(&mut self, context: &Context) -> Result<Duration, Failure> {
+    fn report(&mut self, context: &Context) -> Result<Duration, Failure> {
         let config = self.config.as_mut().map_err(|why| Failure::Unusable(why.clone()))?;
         if !std::mem::replace(&mut self.is_checked, true) {
             config.check_producer().map_err(Failure::Unusable)?;
         }
-        let mut producer = self.producer.take().map_or_else(|| connect(config), Ok)?;
+        let mut producer = self.producer.take().map_or_else(|| connect(config, &mut self.security), Ok)?;
         let mut view = take_view(context, self.baseline.as_ref())?;
         if let Some(baseline) = &self.baseline {
             let time_ms = wall_clock().0 - view.at.elapsed().as_millis() as i64;
@@ -76,9 +75,27 @@ impl Service for Reporter {
     }
 }
 
-fn connect(config: &Config) -> Result<Producer<()>, Exception> {
+impl Service for Reporter {
+    fn name(&self) -> &'static str {
+        "cruise-control"
+    }
+
+    fn run_round(&mut self, context: &Context) -> Result<Duration, Failure> {
+        let result = self.report(context);
+        if matches!(result, Err(Failure::Denied(_))) {
+            self.security = Security::default();
+        }
+        result
+    }
+}
+
+/// `security` is the previous producer's, and becomes the new one's.
+fn connect(config: &Config, security: &mut Security) -> Result<Producer<()>, Exception> {
     let mut producer = Producer::without_transactions(config.producer.clone())?;
-    topic::prepare(config, producer.config().block_time_max)?;
+    let cluster = producer.cluster_mut();
+    *security = cluster.security().with_tokens_of(security);
+    cluster.set_security(security.clone());
+    topic::prepare(config, security.clone(), producer.config().block_time_max)?;
     if config.creation.is_some() {
         // Otherwise a deleted topic would return with the broker's defaults.
         producer.forbid_topic_creation();

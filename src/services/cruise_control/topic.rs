@@ -5,6 +5,7 @@
 use super::config::{Config, Creation};
 use crate::log;
 use crate::services::root_cause;
+use client::Security;
 use kafka_client::admin::configs::{Op, Resource};
 use kafka_client::admin::topics::{add_partitions, create_topic};
 use kafka_client::cluster::{Cluster, Topic};
@@ -14,8 +15,9 @@ use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig};
 use std::time::Duration;
 
 /// Without `topic.auto.create` it only checks that the cluster accepts the reporter's connection.
-pub fn prepare(config: &Config, block_time_max: Duration) -> Result<(), Exception> {
+pub fn prepare(config: &Config, security: Security, block_time_max: Duration) -> Result<(), Exception> {
     let mut cluster = Cluster::new(config.bootstrap_servers(), false, config.producer.clone())?;
+    cluster.set_security(security);
     cluster.set_timeout(config.creation.as_ref().map_or(block_time_max, |creation| creation.timeout));
     let existing = cluster.topics(Some(&[&config.topic]))?.pop().filter(|topic| topic.error_code == 0);
     let Some(creation) = &config.creation else { return Ok(()) };

@@ -146,6 +146,11 @@ impl<M> Producer<M> {
         self.counts
     }
 
+    /// The client whose security settings the producer's connections use.
+    pub fn cluster_mut(&mut self) -> &mut Cluster {
+        &mut self.cluster
+    }
+
     /// Keeps Metadata requests from auto-creating a topic.
     pub fn forbid_topic_creation(&mut self) {
         self.may_create_topics = false;

@@ -11,11 +11,11 @@ use it::cluster::{BOTH, BROKER, Cluster, Voters};
 use super::mechanisms::{DATA, MODULE};
 use super::{TIMEOUT, connect, data, providers, wait_for_line};
 
-const LOGIN: &str = "io.strimzi.kafka.oauth.client.JaasClientOauthLoginCallbackHandler";
+pub const LOGIN: &str = "io.strimzi.kafka.oauth.client.JaasClientOauthLoginCallbackHandler";
 const VALIDATOR: &str = "io.strimzi.kafka.oauth.server.JaasServerOauthValidatorCallbackHandler";
 
 /// Returns the port, and the connections with the head of their request.
-fn listen() -> (u16, Receiver<(String, TcpStream)>) {
+pub fn listen() -> (u16, Receiver<(String, TcpStream)>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     let (sender, requests) = channel();

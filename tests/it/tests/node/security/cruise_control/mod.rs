@@ -2,16 +2,22 @@
 
 mod reader;
 
+use std::io::Write;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use client::{FetchOptions, ProduceOptions};
 use it::cluster::{BROKER, CONTROLLER, Cluster, Voters, corelog, eventually, partitions, wait_until};
 use it::node::Node;
 use it::scrape::Scrape;
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp};
+use serde_json::json;
 
-use super::{PLAIN_MODULE, data, log_so_far, wait_for_line};
+use super::identity_provider::{LOGIN, listen};
+use super::mechanisms::MODULE;
+use super::{PLAIN_MODULE, TIMEOUT, data, log_so_far, wait_for_line};
 use reader::{Reader, class_of};
 
 const CLASS: &str = "com.linkedin.kafka.cruisecontrol.metricsreporter.CruiseControlMetricsReporter";
@@ -116,6 +122,42 @@ fn cruise_control_reporter_with_sasl_drops_denied_rounds_and_recovers() {
     let mut later_rounds = records.iter().filter(|it| it.timestamp != records[0].timestamp);
     assert!(!records.is_empty() && later_rounds.all(|it| it.timestamp.0 >= denied_ms));
     assert!(node.stop().success() && !node.log().contains("hunter2"));
+}
+
+#[test]
+fn cruise_control_reporter_keeps_its_token_after_a_failed_round() {
+    let (port, requests) = listen();
+    let entry = format!("{MODULE};");
+    let settings = [
+        ("sasl.enabled.mechanisms", "OAUTHBEARER"),
+        ("listener.name.external.oauthbearer.sasl.jaas.config", entry.as_str()),
+        ("auto.create.topics.enable", "false"),
+        ("corelog.shards", "1"),
+    ];
+    let mut node = super::node("SASL_PLAINTEXT", &settings);
+    let keys = format!(
+        "reporter.bootstrap.servers={}\nreporter.security.protocol=SASL_PLAINTEXT\n\
+         reporter.sasl.mechanism=OAUTHBEARER\nreporter.sasl.login.callback.handler.class={LOGIN}\n\
+         reporter.max.block.ms=1000\nreporter.sasl.jaas.config={MODULE} oauth.client.id=a oauth.client.secret=b \
+         oauth.token.endpoint.uri=\"http://127.0.0.1:{port}/\" oauth.read.timeout.seconds=\"600\";",
+        node.external()
+    );
+    restart_with_reporter(&mut node, &keys);
+    let [header, claims] =
+        [json!({"alg": "none"}), json!({"sub": "reporter", "exp": now_ms() / 1000 + 3600})]
+            .map(|it| URL_SAFE_NO_PAD.encode(it.to_string()));
+    let body = json!({"access_token": format!("{header}.{claims}.")}).to_string();
+    // The provider responds only to this request.
+    let (_, mut socket) = requests.recv_timeout(TIMEOUT).expect("the reporter fetches a token");
+    write!(socket, "HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
+    wait_for_line(&mut node, &["service failed; retrying", DEFAULT_TOPIC]);
+    node.tool(&format!("topics --create --topic {DEFAULT_TOPIC}"));
+    eventually("the topic has records", || {
+        let mut connection = it::cluster::connect(node.address())?;
+        let fetched = connection.fetch(DEFAULT_TOPIC, 0, Offset(0), &FetchOptions::default()).ok()?;
+        (!fetched.records.is_empty()).then_some(())
+    });
+    assert_eq!(requests.try_iter().count(), 0);
 }
 
 #[test]
