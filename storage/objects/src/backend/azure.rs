@@ -48,7 +48,7 @@ pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, Stri
         (None, Some(sas)) => (MicrosoftAzureBuilder::new().with_config(Key::SasKey, sas), None),
         (None, None) => {
             let builder = of_environment(environment)?;
-            let issuer = issuer(&builder, &variables)?;
+            let issuer = issuer(&builder, environment)?;
             (builder, issuer)
         }
         (Some(_), Some(_)) => return Err(azure.error("*", "set an account key or a SAS token, not both")),
@@ -58,9 +58,14 @@ pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, Stri
     }
     let endpoint = match is_on(&builder, Key::UseEmulator) {
         true => variables.url("AZURITE_BLOB_STORAGE_URL")?.or(Some("http://127.0.0.1:10000".to_owned())),
-        false => endpoint.or(builder.get_config_value(&Key::Endpoint)),
+        false if endpoint.is_none() && builder.get_config_value(&Key::Endpoint).is_some() => {
+            variables.url(variable(environment, Key::Endpoint))?
+        }
+        false => endpoint,
     };
-    let endpoint = endpoint.unwrap_or_else(|| format!("https://{account}.blob.core.windows.net"));
+    let domain =
+        if is_on(&builder, Key::UseFabricEndpoint) { "fabric.microsoft.com" } else { "core.windows.net" };
+    let endpoint = endpoint.unwrap_or_else(|| format!("https://{account}.blob.{domain}"));
     let renewal = issuer.map(|issuer| Renewal::new(issuer, &http));
     if let Some(renewal) = &renewal {
         builder = builder.with_credentials(
@@ -81,23 +86,32 @@ pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, Stri
     Ok(Bucket::new(client, peer, renewal).with_batch_deletes())
 }
 
-/// Applies the variables that `object_store` knows.
+/// The variables that are set and that `object_store` knows, each with its key.
+fn known_variables(environment: &Props) -> Vec<(Key, &str)> {
+    let variables = Options::new(environment, "");
+    environment
+        .keys()
+        .map(String::as_str)
+        .filter(|name| name.starts_with("AZURE_") || *name == "IDENTITY_ENDPOINT")
+        .filter(|name| variables.text(name).is_some())
+        .filter_map(|name| Some((name.to_ascii_lowercase().parse::<Key>().ok()?, name)))
+        .collect()
+}
+
+/// The name of the variable that sets `key`. It is empty if there is none.
+fn variable(environment: &Props, key: Key) -> &str {
+    known_variables(environment).into_iter().rfind(|(it, _)| *it == key).map_or("", |(_, name)| name)
+}
+
+/// URLs and names are checked only where they are used, since a variable may be meant for another program.
 fn of_environment(environment: &Props) -> Result<MicrosoftAzureBuilder, String> {
     let (variables, mut builder) = (Options::new(environment, ""), MicrosoftAzureBuilder::new());
-    for name in environment.keys().filter(|it| it.starts_with("AZURE_") || *it == "IDENTITY_ENDPOINT") {
-        let (Ok(key), Some(text)) = (name.to_ascii_lowercase().parse(), variables.text(name)) else {
-            continue;
-        };
+    for (key, name) in known_variables(environment) {
         let value = match key {
-            Key::AuthorityHost | Key::Endpoint | Key::MsiEndpoint => variables.url(name)?,
-            Key::AuthorityId => Some(variables.name(name)?.to_owned()),
-            Key::Token => variables.token(name)?.map(str::to_owned),
-            Key::FabricTokenServiceUrl | Key::UseFabricEndpoint => {
-                return Err(variables.error(name, "Microsoft Fabric is not supported"));
-            }
+            Key::Token => variables.token(name)?,
             // These configure an HTTP client that is not used.
             Key::Client(_) => None,
-            _ => Some(text.to_owned()),
+            _ => variables.text(name),
         };
         if let Some(value) = value {
             builder = builder.with_config(key, value);
@@ -107,38 +121,52 @@ fn of_environment(environment: &Props) -> Result<MicrosoftAzureBuilder, String> 
 }
 
 /// The issuer of tokens for the identity in the environment: a workload identity, a client secret or a
-/// managed identity. `None` if the environment has credentials that need no issuer.
-fn issuer(builder: &MicrosoftAzureBuilder, variables: &Options<'_>) -> Result<Option<Issuer>, String> {
+/// managed identity. `None` for any other credentials, which `object_store` handles.
+fn issuer(builder: &MicrosoftAzureBuilder, environment: &Props) -> Result<Option<Issuer>, String> {
+    const FABRIC: [Key; 4] = [
+        Key::FabricTokenServiceUrl,
+        Key::FabricWorkloadHost,
+        Key::FabricSessionToken,
+        Key::FabricClusterIdentifier,
+    ];
+    let variables = Options::new(environment, "");
     let get = |key: Key| builder.get_config_value(&key);
     let has = |key: Key| get(key).is_some();
-    let entra = |proof: (&'static str, String), assertion_file: Option<String>| {
-        let authority = get(Key::AuthorityHost).unwrap_or_else(|| AUTHORITY_DEFAULT.to_owned());
+    let entra = |proof: (&'static str, String), assertion_file: Option<String>| -> Result<Issuer, String> {
+        let authority = variables.url(variable(environment, Key::AuthorityHost))?;
+        let tenant = variables.name(variable(environment, Key::AuthorityId))?;
+        let url = format!("{}/{tenant}/oauth2/v2.0/token", authority.as_deref().unwrap_or(AUTHORITY_DEFAULT));
         let form = vec![
             ("grant_type", "client_credentials".to_owned()),
             ("scope", format!("{RESOURCE}/.default")),
-            ("client_id", get(Key::ClientId)?),
+            ("client_id", get(Key::ClientId).unwrap_or_default()),
             proof,
         ];
-        let url = format!("{authority}/{}/oauth2/v2.0/token", get(Key::AuthorityId)?);
-        Some(Issuer::OAuth { url, form, assertion_file })
+        Ok(Issuer::OAuth { url, form, assertion_file })
     };
-    let workload = get(Key::FederatedTokenFile).and_then(|file| {
-        let kind = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
-        entra(("client_assertion_type", kind.to_owned()), Some(file))
-    });
-    let secret = get(Key::ClientSecret).and_then(|secret| entra(("client_secret", secret), None));
+    let has_client = has(Key::ClientId) && has(Key::AuthorityId);
     Ok(match get(Key::CredentialType).as_deref().unwrap_or("auto") {
+        _ if is_on(builder, Key::UseEmulator) || is_on(builder, Key::SkipSignature) => None,
+        "auto" if FABRIC.into_iter().all(has) => {
+            variables.url(variable(environment, Key::FabricTokenServiceUrl))?;
+            None
+        }
         "auto" if has(Key::Token) || has(Key::AccessKey) => None,
-        "auto" if workload.is_some() || secret.is_some() => workload.or(secret),
+        "auto" | "workload_identity" if has_client && has(Key::FederatedTokenFile) => {
+            let kind = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
+            Some(entra(("client_assertion_type", kind.to_owned()), get(Key::FederatedTokenFile))?)
+        }
+        "auto" | "client_secret" if has_client && has(Key::ClientSecret) => {
+            Some(entra(("client_secret", get(Key::ClientSecret).unwrap_or_default()), None)?)
+        }
         "auto" if has(Key::SasKey) || is_on(builder, Key::UseAzureCli) => None,
-        "auto" | "managed_identity" => Some(managed_identity(builder, variables)?),
-        "workload_identity" => workload,
-        "client_secret" => secret,
+        "auto" | "managed_identity" => Some(managed_identity(builder, environment)?),
         _ => None,
     })
 }
 
-fn managed_identity(builder: &MicrosoftAzureBuilder, variables: &Options<'_>) -> Result<Issuer, String> {
+fn managed_identity(builder: &MicrosoftAzureBuilder, environment: &Props) -> Result<Issuer, String> {
+    let variables = Options::new(environment, "");
     let mut query = form_urlencoded::Serializer::new(String::new());
     query.append_pair("api-version", "2019-08-01").append_pair("resource", RESOURCE);
     let ids =
@@ -146,7 +174,9 @@ fn managed_identity(builder: &MicrosoftAzureBuilder, variables: &Options<'_>) ->
     query.extend_pairs(ids.iter().find_map(|(name, key)| Some((name, builder.get_config_value(key)?))));
     let mut headers: Pairs = vec![("metadata", "true".to_owned())];
     headers.extend(variables.token("IDENTITY_HEADER")?.map(|value| ("x-identity-header", value.to_owned())));
-    let url = builder.get_config_value(&Key::MsiEndpoint).unwrap_or_else(|| METADATA_URL_DEFAULT.to_owned());
+    let url = variables
+        .url(variable(environment, Key::MsiEndpoint))?
+        .unwrap_or_else(|| METADATA_URL_DEFAULT.to_owned());
     Ok(Issuer::Metadata { url: format!("{url}?{}", query.finish()), fallback_url: None, headers })
 }
 

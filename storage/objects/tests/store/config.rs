@@ -13,6 +13,10 @@ fn unusable_remote_storage_setting_is_named_in_the_error() {
     let google = aiven("gcs.GcsStorage")
         + ".storage.gcs.bucket.name=b\n.storage.gcs.endpoint.url=http://127.0.0.1:1\n";
     let default = format!("{google}.storage.gcs.credentials.default=true\n");
+    let entra = format!(
+        "{azure}$AZURE_AUTHORITY_HOST=http://127.0.0.1:1\n$AZURE_TENANT_ID=t\n$AZURE_CLIENT_ID=c\n\
+         $AZURE_CLIENT_SECRET={SECRET}\n"
+    );
     for (change, expected) in [
         (
             "remote.log.storage.manager.class.name=com.example.Hdfs",
@@ -49,8 +53,8 @@ fn unusable_remote_storage_setting_is_named_in_the_error() {
         (&format!(".storage.s3.endpoint.url=http://127.0.0.1:1{}", "/a".repeat(40_000)), "must be a URL"),
         (&format!("{azure}.storage.azure.sas.token=sig={}", "s".repeat(70_000)), "the SAS token is too long"),
         (&format!("{azure}$AZURE_STORAGE_TOKEN={SECRET}\u{1}"), "AZURE_STORAGE_TOKEN: must be printable"),
-        (&format!("{azure}$AZURE_AUTHORITY_HOST=a b"), "AZURE_AUTHORITY_HOST: must be a URL"),
-        (&format!("{azure}$AZURE_TENANT_ID=a b"), "AZURE_TENANT_ID: may have only"),
+        (&format!("{entra}$AZURE_AUTHORITY_HOST=a b"), "AZURE_AUTHORITY_HOST: must be a URL"),
+        (&format!("{entra}$AZURE_TENANT_ID=a b"), "AZURE_TENANT_ID: may have only"),
         (&format!("{azure}$IDENTITY_ENDPOINT=a b"), "IDENTITY_ENDPOINT: must be a URL"),
         (
             &format!("{azure}$IDENTITY_ENDPOINT=http://127.0.0.1:1\n$IDENTITY_HEADER={SECRET}\u{1}"),
@@ -69,6 +73,21 @@ fn unusable_remote_storage_setting_is_named_in_the_error() {
     ] {
         let error = config(&(s3(1) + change)).err().unwrap_or_else(|| panic!("{change} is accepted"));
         assert!(error.contains(expected) && !error.contains(SECRET), "{change}: {error}");
+    }
+}
+
+#[test]
+fn azure_variable_that_is_not_used_does_not_fail_startup() {
+    for variable in [
+        "AZURE_USE_FABRIC_ENDPOINT=false",
+        "AZURE_FABRIC_TOKEN_SERVICE_URL=a b",
+        "AZURE_AUTHORITY_HOST=a b",
+        "AZURE_TENANT_ID=a b",
+        "AZURE_STORAGE_ENDPOINT=a b",
+        "IDENTITY_ENDPOINT=a b",
+    ] {
+        let settings = format!("{}$AZURE_STORAGE_TOKEN=t\n${variable}", crate::rig::azure(1));
+        assert_eq!(config(&settings).err(), None, "{variable}");
     }
 }
 
