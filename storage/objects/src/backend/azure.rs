@@ -4,8 +4,14 @@
 //! header is checked here. The environment and instance metadata are used only where no credentials are
 //! configured.
 
+use std::sync::Arc;
+
+use async_trait::async_trait;
 use metadata::config::Props;
-use object_store::azure::{AzureConfigKey as Key, AzureCredential, MicrosoftAzureBuilder};
+use object_store::CredentialProvider;
+use object_store::azure::{
+    AzureConfigKey as Key, AzureCredential, AzureCredentialProvider, MicrosoftAzureBuilder,
+};
 use tls::proxy::Rules;
 use url::form_urlencoded;
 
@@ -14,7 +20,7 @@ use super::http::Http;
 use super::issuer::{Issuer, Pairs};
 use super::renewal::Renewal;
 use super::response::VALUE_LEN_MAX;
-use crate::options::{Options, parse_url};
+use crate::options::{Options, is_token, parse_url};
 
 const AUTHORITY_DEFAULT: &str = "https://login.microsoftonline.com";
 const METADATA_URL_DEFAULT: &str = "http://169.254.169.254/metadata/identity/oauth2/token";
@@ -73,17 +79,40 @@ pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, Stri
         );
     }
     let peer = http.peer(&endpoint);
-    let client = builder
+    let builder = builder
         .with_endpoint(endpoint)
         .with_account(account)
         .with_container_name(azure.name("container.name")?)
         .with_retry(no_retries())
-        .with_http_connector(http)
+        .with_http_connector(http);
+    // Only a built client has the provider that `object_store` chooses.
+    let client = builder
+        .clone()
         .build()
+        .and_then(|it| builder.with_credentials(Arc::new(Checked(Arc::clone(it.credentials())))).build())
         .map_err(|_| {
             azure.error("*", "the account key, the SAS token or the identity in the environment is invalid")
         })?;
     Ok(Bucket::new(client, peer, renewal).with_batch_deletes())
+}
+
+/// Rejects a token that does not fit into a header. `object_store` itself fetches those of the Azure CLI and
+/// of Fabric.
+#[derive(Debug)]
+struct Checked(AzureCredentialProvider);
+
+#[async_trait]
+impl CredentialProvider for Checked {
+    type Credential = AzureCredential;
+
+    async fn get_credential(&self) -> object_store::Result<Arc<AzureCredential>> {
+        let credential = self.0.get_credential().await?;
+        if matches!(&*credential, AzureCredential::BearerToken(token) if !is_token(token)) {
+            let source = "the access token is not printable ASCII without spaces".into();
+            return Err(object_store::Error::Generic { store: "credentials", source });
+        }
+        Ok(credential)
+    }
 }
 
 /// The variables that are set and that `object_store` knows, each with its key.

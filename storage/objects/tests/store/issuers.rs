@@ -254,3 +254,22 @@ fn only_sts_and_token_endpoints_are_reached_through_the_proxy() {
         assert_eq!(proxy.count(&["PUT ", "/bucket/"]), 3);
     }
 }
+
+/// `object_store` fetches this token itself, as it does the Azure CLI's.
+#[test]
+fn token_of_fabric_is_used_if_it_fits_into_a_header() {
+    let setup = Setup::new(AzureSecret);
+    let settings = format!(
+        "{}$AZURE_FABRIC_TOKEN_SERVICE_URL=http://127.0.0.1:{}/t\n$AZURE_FABRIC_WORKLOAD_HOST=h\n\
+         $AZURE_FABRIC_SESSION_TOKEN=s\n$AZURE_FABRIC_CLUSTER_IDENTIFIER=c",
+        setup.settings(),
+        setup.issuer.port
+    );
+    setup.issuer.state().documents = vec![("", "first".to_owned())];
+    Rig::new(&settings).copy(&setup.segment);
+    assert!(setup.uses_count("first") > 0);
+    setup.issuer.state().documents = vec![("", "a\nb".to_owned())];
+    let rig = Rig::new(&settings);
+    let _deletion = rig.submit(setup.deletion());
+    rig.wait_for_log("the access token is not printable");
+}
