@@ -15,7 +15,7 @@ use object_store::azure::{
 use tls::proxy::Rules;
 use url::form_urlencoded;
 
-use super::bucket::{Bucket, no_retries};
+use super::bucket::{Bucket, is_true, no_retries};
 use super::http::Http;
 use super::issuer::{Issuer, Pairs};
 use super::renewal::Renewal;
@@ -209,10 +209,8 @@ fn managed_identity(builder: &MicrosoftAzureBuilder, environment: &Props) -> Res
     Ok(Issuer::Metadata { url: format!("{url}?{}", query.finish()), fallback_url: None, headers })
 }
 
-/// Reads a flag as `object_store` does.
 fn is_on(builder: &MicrosoftAzureBuilder, key: Key) -> bool {
-    let value = builder.get_config_value(&key).unwrap_or_default().to_ascii_lowercase();
-    ["1", "true", "on", "yes", "y"].contains(&value.as_str())
+    builder.get_config_value(&key).is_some_and(|value| is_true(&value))
 }
 
 /// Name, key, SAS token and endpoint.

@@ -232,6 +232,11 @@ pub(super) fn no_retries() -> RetryConfig {
     RetryConfig { max_retries: 0, ..RetryConfig::default() }
 }
 
+/// Reads a flag as `object_store` does.
+pub(super) fn is_true(value: &str) -> bool {
+    ["1", "true", "on", "yes", "y"].iter().any(|it| value.eq_ignore_ascii_case(it))
+}
+
 /// Whether the upload has checksums, and the store's id for it.
 fn split_upload(upload: &str) -> (bool, String) {
     (upload.starts_with('1'), upload[1..].to_owned())

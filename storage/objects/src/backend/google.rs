@@ -12,7 +12,7 @@ use object_store::gcp::{GcpCredential, GcpCredentialProvider, GoogleCloudStorage
 use serde_json::Value;
 use tls::proxy::Rules;
 
-use super::bucket::{Bucket, no_retries};
+use super::bucket::{Bucket, is_true, no_retries};
 use super::credentials::{self, CredentialsFile};
 use super::http::Http;
 use super::issuer::Issuer;
@@ -49,7 +49,9 @@ pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, Stri
         (Some(json), None, None) => in_json(json).map_err(|cause| gcs.error("credentials.json", cause))?,
         (None, Some(path), None) => in_file(path).map_err(|cause| gcs.error("credentials.path", cause))?,
         (None, None, Some(true)) => {
-            endpoint = endpoint.or(variables.url("GOOGLE_BASE_URL")?);
+            if endpoint.is_none() {
+                endpoint = variables.url("GOOGLE_BASE_URL")?;
+            }
             default_identity(&variables)?
         }
         (None, None, Some(false)) => Identity::Anonymous,
@@ -80,7 +82,7 @@ pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, Stri
 
 /// Google's application default credentials.
 fn default_identity(variables: &Options<'_>) -> Result<Identity, String> {
-    if variables.flag("GOOGLE_SKIP_SIGNATURE")? == Some(true) {
+    if variables.text("GOOGLE_SKIP_SIGNATURE").is_some_and(is_true) {
         return Ok(Identity::Anonymous);
     }
     if let Some(token) = variables.token("GOOGLE_BEARER_TOKEN")? {

@@ -92,6 +92,14 @@ fn azure_variable_that_is_not_used_does_not_fail_startup() {
 }
 
 #[test]
+fn google_variables_may_be_numeric_flags_or_unused() {
+    let default = crate::rig::google(1) + ".storage.gcs.credentials.default=true\n$GOOGLE_BEARER_TOKEN=t\n";
+    for variable in ["GOOGLE_SKIP_SIGNATURE=0", "GOOGLE_SKIP_SIGNATURE=1", "GOOGLE_BASE_URL=a b"] {
+        assert_eq!(config(&format!("{default}${variable}")).err(), None, "{variable}");
+    }
+}
+
+#[test]
 fn root_directory_of_aivens_file_system_backend_must_exist() {
     let settings = aiven_folder(&Scratch::new());
     assert!(Rig::start(&settings).is_err_and(|error| error.contains("No such file or directory")));
