@@ -3,12 +3,14 @@
 //! `object_store` panics on an HTTP request that cannot be encoded, so every value that goes into a URL or a
 //! header is checked here. The environment and instance metadata are used only with `credentials.default`.
 
+use std::fmt;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
+use async_trait::async_trait;
 use metadata::config::Props;
-use object_store::StaticCredentialProvider;
 use object_store::gcp::{GcpCredential, GcpCredentialProvider, GoogleCloudStorageBuilder};
+use object_store::{CredentialProvider, StaticCredentialProvider};
 use serde_json::Value;
 use tls::proxy::Rules;
 
@@ -17,6 +19,7 @@ use super::credentials::{self, CredentialsFile};
 use super::http::Http;
 use super::issuer::Issuer;
 use super::renewal::Renewal;
+use crate::lock;
 use crate::options::{Options, parse_url};
 
 const ENDPOINT_DEFAULT: &str = "https://storage.googleapis.com";
@@ -34,9 +37,17 @@ const FILE_VARIABLES: [&str; 4] = [
 enum Identity {
     Anonymous,
     Token(GcpCredentialProvider),
-    /// The JSON of a service account, which signs its own tokens.
-    ServiceAccount(String),
+    /// The JSON of a service account, which signs its own tokens, and the file that it was read from.
+    ServiceAccount(String, Option<CredentialsFile<String>>),
     Issued(Issuer),
+}
+
+/// Signs tokens with the last valid key in a service account's file.
+struct ServiceAccountFile {
+    file: CredentialsFile<String>,
+    http: Http,
+    /// The content that was last read, and the signer of the last valid content.
+    current: Mutex<(Arc<String>, GcpCredentialProvider)>,
 }
 
 pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, String> {
@@ -61,11 +72,22 @@ pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, Stri
     let builder = match identity {
         Identity::Anonymous => builder.with_bearer_token("").with_skip_signature(true),
         Identity::Token(token) => builder.with_credentials(token),
-        Identity::ServiceAccount(json) => {
+        Identity::ServiceAccount(json, file) => {
             let root: Value = serde_json::from_str(&json).unwrap_or_default();
             let own = url_field(&root, "gcs_base_url").map_err(|cause| gcs.error("credentials.*", cause))?;
             endpoint = endpoint.or(own);
-            builder.with_service_account_key(json)
+            let signer = signer_of(&json, &http).ok_or_else(|| gcs.error("credentials.*", INVALID))?;
+            match file {
+                Some(file) => {
+                    let current = Mutex::new((Arc::new(json), signer));
+                    builder.with_credentials(Arc::new(ServiceAccountFile {
+                        file,
+                        http: http.clone(),
+                        current,
+                    }))
+                }
+                None => builder.with_credentials(signer),
+            }
         }
         Identity::Issued(issuer) => {
             let renewal = renewal.insert(Renewal::new(issuer, &http));
@@ -113,10 +135,19 @@ fn default_identity(variables: &Options<'_>) -> Result<Identity, String> {
 }
 
 fn in_file(path: &str) -> Result<Identity, String> {
-    match CredentialsFile::open(path, credentials::read_access_token) {
-        Ok(file) => Ok(Identity::Token(Arc::new(file))),
-        Err(_) => in_json(&std::fs::read_to_string(path).map_err(|error| format!("{INVALID}: {error}"))?),
+    if let Ok(file) = CredentialsFile::open(path, credentials::read_access_token) {
+        return Ok(Identity::Token(Arc::new(file)));
     }
+    Ok(match in_json(&read_text(path)?)? {
+        Identity::ServiceAccount(json, _) => {
+            Identity::ServiceAccount(json, Some(CredentialsFile::open(path, read_text)?))
+        }
+        identity => identity,
+    })
+}
+
+fn read_text(path: &str) -> Result<String, String> {
+    std::fs::read_to_string(path).map_err(|error| format!("{INVALID}: {error}"))
 }
 
 fn in_json(json: &str) -> Result<Identity, String> {
@@ -125,7 +156,7 @@ fn in_json(json: &str) -> Result<Identity, String> {
     }
     let root: Value = serde_json::from_str(json).unwrap_or_default();
     if root["type"] != "authorized_user" {
-        return Ok(Identity::ServiceAccount(json.to_owned()));
+        return Ok(Identity::ServiceAccount(json.to_owned(), None));
     }
     let mut form = vec![("grant_type", "refresh_token".to_owned())];
     for name in ["client_id", "client_secret", "refresh_token"] {
@@ -141,4 +172,39 @@ fn fixed(token: GcpCredential) -> Identity {
 
 fn url_field(root: &Value, name: &str) -> Result<Option<String>, String> {
     root[name].as_str().map(parse_url).transpose().map_err(|cause| format!("{name} {cause}"))
+}
+
+/// `object_store` hands out a service account's signer only as part of a client. That client sends nothing.
+fn signer_of(json: &str, http: &Http) -> Option<GcpCredentialProvider> {
+    let builder = GoogleCloudStorageBuilder::new().with_bucket_name("unused").with_service_account_key(json);
+    let client = builder.with_http_connector(http.clone()).build().ok()?;
+    Some(Arc::clone(client.credentials()))
+}
+
+impl ServiceAccountFile {
+    fn signer(&self, json: Arc<String>) -> GcpCredentialProvider {
+        let mut current = lock(&self.current);
+        if current.0 != json {
+            // Keep the previous key on an error, since the file may be partly written.
+            let signer = signer_of(&json, &self.http).unwrap_or_else(|| Arc::clone(&current.1));
+            *current = (json, signer);
+        }
+        Arc::clone(&current.1)
+    }
+}
+
+#[async_trait]
+impl CredentialProvider for ServiceAccountFile {
+    type Credential = GcpCredential;
+
+    async fn get_credential(&self) -> object_store::Result<Arc<GcpCredential>> {
+        let signer = self.signer(self.file.get_credential().await?);
+        signer.get_credential().await
+    }
+}
+
+impl fmt::Debug for ServiceAccountFile {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(&self.file, out)
+    }
 }

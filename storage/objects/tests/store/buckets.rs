@@ -2,10 +2,12 @@
 
 use std::fs;
 
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use storage::store::StoreRequest;
 
 use crate::mock::{Fault, Mock};
-use crate::rig::{MIB, Rig, SECRET, Scratch, Segment, aiven, s3, wait_until};
+use crate::rig::{MIB, Rig, SECRET, Scratch, Segment, aiven, data, google, s3, wait_until};
 
 #[test]
 fn google_and_azure_round_trip() {
@@ -94,6 +96,34 @@ fn google_access_token_is_reloaded_from_its_file() {
         std::thread::sleep(std::time::Duration::from_millis(100));
         rig.call(StoreRequest::Delete(segment.stored.clone())).unwrap();
         mock.count(&["authorization: Bearer second"]) > 0
+    });
+}
+
+#[test]
+fn google_service_account_file_is_reloaded() {
+    let (mock, folder, segment) = (Mock::start(), Scratch::new(), Segment::new(0, 1000, 100));
+    let (file, key) = (folder.0.join("credentials"), fs::read_to_string(data("private.pem")).unwrap());
+    let write = |id: &str| {
+        let json = serde_json::json!({
+            "type": "service_account", "client_email": "e", "private_key_id": id, "private_key": key,
+        });
+        fs::write(&file, json.to_string()).unwrap();
+    };
+    let uses_count = |id: &str| {
+        let header = URL_SAFE_NO_PAD.encode(format!(r#"{{"typ":"JWT","alg":"RS256","kid":"{id}"}}"#));
+        mock.count(&[&format!("authorization: Bearer {header}.")])
+    };
+    write("first");
+    let rig = Rig::new(&format!("{}.storage.gcs.credentials.path={}", google(mock.port), file.display()));
+    fs::write(&file, "{").unwrap();
+    std::thread::sleep(std::time::Duration::from_millis(1100));
+    rig.copy(&segment);
+    assert_eq!(uses_count("first"), mock.count(&[]));
+    write("second");
+    wait_until("the new key is used", || {
+        std::thread::sleep(std::time::Duration::from_millis(100));
+        rig.call(StoreRequest::Delete(segment.stored.clone())).unwrap();
+        uses_count("second") > 0
     });
 }
 
