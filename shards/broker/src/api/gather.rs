@@ -65,8 +65,8 @@ pub struct Gather {
     pub transaction: Option<Arc<Transactional>>,
     /// ListTransactions only: the transactional id pattern. The handler takes it out again.
     pub pattern: Option<Box<Expression>>,
-    /// A large JoinGroup or SyncGroup only: the request, so that it counts against the request memory while
-    /// its decoded copy is pending. The handler takes it out again.
+    /// A large SyncGroup only: the request, so that it counts against the request memory while its decoded
+    /// copy is pending. The handler takes it out again.
     pub frame: Option<BytesMut>,
     topics: Vec<GatherTopic>,
     entries: Vec<GatherEntry>,

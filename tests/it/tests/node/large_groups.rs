@@ -51,3 +51,35 @@ fn join_group_and_sync_group_of_9_mb_are_served_and_survive_a_restart() {
         (connection.call(&sync, 3).expect("a response").assignment.len() == SIZE).then_some(())
     });
 }
+
+#[test]
+fn large_join_groups_that_wait_for_a_member_leave_the_request_memory_to_others() {
+    let settings = [
+        ("queued.max.request.bytes", "67108864"),
+        ("socket.request.max.bytes", "33554432"),
+        ("offsets.topic.num.partitions", "1"),
+    ];
+    let node = Node::up("waiting-joins", &settings);
+    let connect = || Connection::connect(node.address(), "member", WAIT_MAX).expect("it listens");
+    let join = |group: &'static str, size: usize| JoinGroupRequest {
+        group_id: group.into(),
+        session_timeout_ms: 600_000,
+        rebalance_timeout_ms: 600_000,
+        protocol_type: "app".into(),
+        protocols: vec![JoinGroupRequestProtocol { name: "p".into(), metadata: vec![1; size].into() }],
+        ..Default::default()
+    };
+    let mut first = connect();
+    eventually("the first member has joined", || {
+        let find = FindCoordinatorRequest { key: "g".into(), ..Default::default() };
+        (first.call(&find, 3).expect("a response").error_code == 0).then_some(())?;
+        (first.call(&join("g", 1), 3).expect("a response").error_code == 0).then_some(())
+    });
+    // The first member does not rejoin, so these wait.
+    let mut waiting: Vec<Connection> = (0..6).map(|_| connect()).collect();
+    for connection in &mut waiting {
+        connection.send(&join("g", SIZE), 3).expect("the node reads the request");
+    }
+    let error_code = first.call(&join("other", 100_000), 3).expect("a response").error_code;
+    assert_eq!(error_code, 0);
+}

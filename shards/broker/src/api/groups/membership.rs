@@ -33,10 +33,8 @@ use crate::coordinators::{group_errors, has_consumer_protocol};
 /// Starts a JoinGroup.
 pub fn join(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     match JoinGroupRequest::decode(&mut Reader::new(&body), cx.head.version) {
-        Ok(request) => {
-            let request = Request::Join(request.into_owned());
-            forward_charged(cx, request, body)
-        }
+        // It may wait minutes for the other members, so it must not keep request memory that they need.
+        Ok(request) => forward_body(cx, Request::Join(request.into_owned())),
         Err(_) => Outcome::MALFORMED,
     }
 }
@@ -99,7 +97,7 @@ fn forward_body(cx: &mut Cx<'_>, request: Request) -> Outcome {
     dispatch_all(cx, vec![part], finish)
 }
 
-/// Like [`forward_body`], for a request that may be as large as a Produce. See [`Gather::frame`].
+/// Like [`forward_body`], for a SyncGroup, which may be as large as a Produce. See [`Gather::frame`].
 fn forward_charged(cx: &mut Cx<'_>, request: Request, body: BytesMut) -> Outcome {
     let outcome = forward_body(cx, request);
     if body.len() > PLAIN_REQUEST_SIZE_MAX
