@@ -37,8 +37,9 @@ pub(super) const PROGRESS_TIMEOUT: Duration = Duration::from_secs(5);
 const OVERDRAFT_LEASE: Duration = Duration::from_millis(20);
 /// How long a complete request may hold memory beyond the budget while it waits for the broker's disk.
 const DISK_TIMEOUT: Duration = Duration::from_secs(60);
-/// Receiving this part of a frame counts as progress, so a steady sender has ten minutes for it.
-const PROGRESS_DIVISOR: usize = 128;
+/// Receiving this part of a frame counts as progress, so a steady sender has 160 s for it. Producers
+/// time out sooner, and meanwhile the frame may keep others waiting.
+const PROGRESS_DIVISOR: usize = 32;
 /// The bounds of that part. A frame in the reserve needs the upper one, since replication may wait for its
 /// slot.
 const PROGRESS_SIZE_MIN: usize = 1 << 10;
