@@ -268,7 +268,9 @@ fn open(
     let mut epochs = read_epochs(disk, &files)?;
     let start = checked_start(options, &files, epochs.as_ref(), &mut report);
     let removed = gaps::removed_start(&files, options, epochs.as_ref(), start);
-    match removed.filter(|_| options.clean || !interrupted) {
+    // A crash during retention looks the same, but a log that is only compacted has no retention.
+    let is_only_compacted = options.config.has_live_start && !options.config.delete;
+    match removed.filter(|_| options.clean || !interrupted || is_only_compacted) {
         Some(removed) if gaps::keeps_start(options, removed.end) => {
             // An empty segment, and the mark that makes the gap after it a hole.
             for suffix in [names::LOST, names::LOG] {

@@ -183,3 +183,17 @@ fn removed_oldest_segments_are_reported_except_in_the_metadata_log() {
         assert_eq!((report.removed_start, loaded.log_start, loaded.holes), (expected, Offset(3), Vec::new()));
     }
 }
+
+#[test]
+fn the_files_that_a_kill_leaves_of_a_compaction_do_not_hide_a_removed_start() {
+    for (delete, expected) in [(false, vec![(0, 3)]), (true, Vec::new())] {
+        let disk = replica(&[(3, &[3]), (4, &[4])]);
+        disk.write_atomic(&Path::new(DIR).join(names::LEADER_EPOCHS), b"0\n1\n0 0\n").unwrap();
+        disk.write_atomic(&path(3, ".log.deleted"), &[]).unwrap();
+        let config = LogConfig { delete, has_gaps: true, has_live_start: true, ..LogConfig::default() };
+        let rules = crate::support::options(&config, false, Offset(4));
+        let rules = OpenRules { holes_above_recovery_point: true, is_replicated: true, ..rules };
+        let (loaded, _) = open_log(&disk, Path::new(DIR), &rules).unwrap();
+        assert_eq!(holes(&crate::support::log_of(loaded, &config)), expected);
+    }
+}
