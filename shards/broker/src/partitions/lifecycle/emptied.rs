@@ -37,7 +37,7 @@ pub(super) struct Unreported {
     deferred: Vec<PartitionKey>,
 }
 
-/// The other replicas of the partitions whose replicas are all `LOST`.
+/// The other replicas of the partitions that an emptied replica may have to lead.
 #[derive(Default)]
 pub(super) struct OtherReplicas {
     /// The brokers that have reported an empty log, and the partition epoch in which they were queried.
@@ -249,7 +249,9 @@ fn is_last_resort(
         return !image.replicas.iter().any(|id| *id != own && is_online(node, image, *id));
     }
     let mut by_rank = [&image.isr, &image.elr, &image.last_known_elr, &image.replicas].into_iter().flatten();
-    image.directories.iter().all(|dir| *dir == directory::LOST)
-        && by_rank.next() == Some(&own)
+    // A replica that is not `LOST` may be empty too: its log was created while this broker seemed to lead.
+    let is_lost = |id: &BrokerId| image.directory_of(*id) == Some(directory::LOST);
+    image.replicas.iter().all(|id| is_lost(id) || is_online(node, image, *id))
+        && by_rank.find(|id| is_lost(id)) == Some(&own)
         && others.are_empty(own, key, image)
 }
