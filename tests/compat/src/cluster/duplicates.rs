@@ -82,13 +82,17 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(150);
 enum Fault {
     /// Both other nodes pause until the ISR is below `min.insync.replicas`.
     Pause,
-    /// This and the next two replace a leader while a follower is paused.
+    /// This and the next three replace a leader while a follower is paused.
     Election,
+    /// The successor lacks the pending batches, and is silent at first.
+    ElectionOfPaused,
     Stop,
     Kill,
     /// The elections that restore the usual leaders after the other faults of a run.
     PreferredElections,
 }
+
+const FAULTS: [Fault; 5] = [Fault::Pause, Fault::Election, Fault::ElectionOfPaused, Fault::Stop, Fault::Kill];
 
 /// What a record was sent during: a run and its fault. `None` before the first and after the last.
 type Phase = Option<(usize, Fault)>;
@@ -158,11 +162,10 @@ pub fn run() -> u32 {
 }
 
 /// The faults of each run, with the leader that each one replaces.
-fn plan(seed: u64, runs_count: usize) -> Vec<[(Fault, i32); 4]> {
+fn plan(seed: u64, runs_count: usize) -> Vec<[(Fault, i32); 5]> {
     let rng = &mut Rng::new(seed);
     let run = |_| {
-        let faults = [Fault::Pause, Fault::Election, Fault::Stop, Fault::Kill];
-        let mut faults = faults.map(|fault| (fault, 2 + rng.below(2) as i32));
+        let mut faults = FAULTS.map(|fault| (fault, 2 + rng.below(2) as i32));
         faults.sort_by_cached_key(|_| rng.next_u64());
         faults
     };
@@ -172,7 +175,7 @@ fn plan(seed: u64, runs_count: usize) -> Vec<[(Fault, i32); 4]> {
 /// Prints a line for each fault and client. Fails if a run is worse than Kafka's runs allow.
 fn compare(own: &Outcome, kafka: &Outcome, runs_count: usize) -> Result<String, String> {
     let mut worse = Vec::new();
-    for fault in [Fault::Pause, Fault::Election, Fault::Stop, Fault::Kill, Fault::PreferredElections] {
+    for fault in FAULTS.into_iter().chain([Fault::PreferredElections]) {
         for (index, Client { name: client, keeps_order, .. }) in CLIENTS.into_iter().enumerate() {
             let mut judge = |what: &str, spread_min: usize, of: fn(&Counts) -> usize| {
                 let [own, kafka] = [own, kafka].map(|side| {
@@ -200,7 +203,7 @@ fn compare(own: &Outcome, kafka: &Outcome, runs_count: usize) -> Result<String, 
 }
 
 /// Runs the plan on a new cluster. Kafka's ends with one more election, in which it succeeds Corelog.
-fn count(broker: Broker, binary: Option<&Path>, plan: &[[(Fault, i32); 4]]) -> Result<Outcome, String> {
+fn count(broker: Broker, binary: Option<&Path>, plan: &[[(Fault, i32); 5]]) -> Result<Outcome, String> {
     let mut side = Side::up(broker, binary)?;
     for (run, faults) in plan.iter().enumerate() {
         for &(fault, leader) in faults {
@@ -267,6 +270,10 @@ impl Side {
                 // Java's producer hears of the new leader first, and its next batches overtake its retries.
                 let mut leaders = USUAL_LEADERS.map(|id| if id == leader { 1 } else { id });
                 leaders[0] = leader;
+                self.behind_pause(follower, |side| side.elect(leaders));
+            }
+            Fault::ElectionOfPaused => {
+                let leaders = USUAL_LEADERS.map(|id| if id == leader { follower } else { id });
                 self.behind_pause(follower, |side| side.elect(leaders));
             }
             Fault::Stop => {
