@@ -76,6 +76,8 @@ const PAUSE_AFTER: Duration = Duration::from_millis(3_500);
 const LONG_PAUSE: Duration = Duration::from_secs(9);
 /// Longer than Java's `delivery.timeout.ms`, so that a stalled producer shows as failed records.
 const CATCH_UP_MAX: Duration = Duration::from_secs(150);
+/// Several JVMs start at once, beside the other cluster.
+const START_MAX: Duration = Duration::from_secs(300);
 
 /// Node 1 is the controller, and is never paused or stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -235,6 +237,7 @@ impl Side {
             binary.inspect(|binary| cluster[id].set_binary(binary));
             broker.start(&mut cluster[id]);
         }
+        await_brokers(&cluster)?;
         await_preferred_leaders(&cluster);
         let brokers = Vec::from_iter(cluster.brokers().iter().map(ToString::to_string)).join(",");
         let clients = CLIENTS.into_iter().map(|Client { program, argument, .. }| {
@@ -287,7 +290,7 @@ impl Side {
         if self.cluster[leader].pid().is_none() {
             self.broker.start(&mut self.cluster[leader]);
         }
-        Ok(())
+        await_brokers(&self.cluster)
     }
 
     fn behind_pause(&mut self, follower: i32, act: impl FnOnce(&mut Self)) {
@@ -347,6 +350,15 @@ impl Side {
         }
         Ok(())
     }
+}
+
+fn await_brokers(cluster: &Cluster) -> Result<(), String> {
+    let is_up = |address| {
+        let Some(mut connection) = cluster.connect(address) else { return false };
+        connection.metadata(None).is_ok_and(|metadata| metadata.brokers.len() == 3)
+    };
+    poll(START_MAX, || cluster.brokers().into_iter().all(is_up).then_some(()))
+        .ok_or_else(|| "a broker does not start".to_owned())
 }
 
 /// Counts each record in the phase in which it was sent. Losing an acknowledged one is an error.
