@@ -76,19 +76,25 @@ const PAUSE_AFTER: Duration = Duration::from_millis(3_500);
 const LONG_PAUSE: Duration = Duration::from_secs(9);
 /// Longer than Java's `delivery.timeout.ms`, so that a stalled producer shows as failed records.
 const CATCH_UP_MAX: Duration = Duration::from_secs(150);
+/// Several JVMs start at once, beside the other cluster.
+const START_MAX: Duration = Duration::from_secs(300);
 
 /// Node 1 is the controller, and is never paused or stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Fault {
     /// Both other nodes pause until the ISR is below `min.insync.replicas`.
     Pause,
-    /// This and the next two replace a leader while a follower is paused.
+    /// This and the next three replace a leader while a follower is paused.
     Election,
+    /// The successor lacks the pending batches, and is silent at first.
+    ElectionOfPaused,
     Stop,
     Kill,
     /// The elections that restore the usual leaders after the other faults of a run.
     PreferredElections,
 }
+
+const FAULTS: [Fault; 5] = [Fault::Pause, Fault::Election, Fault::ElectionOfPaused, Fault::Stop, Fault::Kill];
 
 /// What a record was sent during: a run and its fault. `None` before the first and after the last.
 type Phase = Option<(usize, Fault)>;
@@ -158,11 +164,10 @@ pub fn run() -> u32 {
 }
 
 /// The faults of each run, with the leader that each one replaces.
-fn plan(seed: u64, runs_count: usize) -> Vec<[(Fault, i32); 4]> {
+fn plan(seed: u64, runs_count: usize) -> Vec<[(Fault, i32); 5]> {
     let rng = &mut Rng::new(seed);
     let run = |_| {
-        let faults = [Fault::Pause, Fault::Election, Fault::Stop, Fault::Kill];
-        let mut faults = faults.map(|fault| (fault, 2 + rng.below(2) as i32));
+        let mut faults = FAULTS.map(|fault| (fault, 2 + rng.below(2) as i32));
         faults.sort_by_cached_key(|_| rng.next_u64());
         faults
     };
@@ -172,7 +177,7 @@ fn plan(seed: u64, runs_count: usize) -> Vec<[(Fault, i32); 4]> {
 /// Prints a line for each fault and client. Fails if a run is worse than Kafka's runs allow.
 fn compare(own: &Outcome, kafka: &Outcome, runs_count: usize) -> Result<String, String> {
     let mut worse = Vec::new();
-    for fault in [Fault::Pause, Fault::Election, Fault::Stop, Fault::Kill, Fault::PreferredElections] {
+    for fault in FAULTS.into_iter().chain([Fault::PreferredElections]) {
         for (index, Client { name: client, keeps_order, .. }) in CLIENTS.into_iter().enumerate() {
             let mut judge = |what: &str, spread_min: usize, of: fn(&Counts) -> usize| {
                 let [own, kafka] = [own, kafka].map(|side| {
@@ -200,7 +205,7 @@ fn compare(own: &Outcome, kafka: &Outcome, runs_count: usize) -> Result<String, 
 }
 
 /// Runs the plan on a new cluster. Kafka's ends with one more election, in which it succeeds Corelog.
-fn count(broker: Broker, binary: Option<&Path>, plan: &[[(Fault, i32); 4]]) -> Result<Outcome, String> {
+fn count(broker: Broker, binary: Option<&Path>, plan: &[[(Fault, i32); 5]]) -> Result<Outcome, String> {
     let mut side = Side::up(broker, binary)?;
     for (run, faults) in plan.iter().enumerate() {
         for &(fault, leader) in faults {
@@ -232,6 +237,7 @@ impl Side {
             binary.inspect(|binary| cluster[id].set_binary(binary));
             broker.start(&mut cluster[id]);
         }
+        await_brokers(&cluster)?;
         await_preferred_leaders(&cluster);
         let brokers = Vec::from_iter(cluster.brokers().iter().map(ToString::to_string)).join(",");
         let clients = CLIENTS.into_iter().map(|Client { program, argument, .. }| {
@@ -269,6 +275,10 @@ impl Side {
                 leaders[0] = leader;
                 self.behind_pause(follower, |side| side.elect(leaders));
             }
+            Fault::ElectionOfPaused => {
+                let leaders = USUAL_LEADERS.map(|id| if id == leader { follower } else { id });
+                self.behind_pause(follower, |side| side.elect(leaders));
+            }
             Fault::Stop => {
                 self.behind_pause(follower, |side| side.cluster[leader].signal("TERM"));
                 self.cluster[leader].wait();
@@ -280,7 +290,7 @@ impl Side {
         if self.cluster[leader].pid().is_none() {
             self.broker.start(&mut self.cluster[leader]);
         }
-        Ok(())
+        await_brokers(&self.cluster)
     }
 
     fn behind_pause(&mut self, follower: i32, act: impl FnOnce(&mut Self)) {
@@ -340,6 +350,15 @@ impl Side {
         }
         Ok(())
     }
+}
+
+fn await_brokers(cluster: &Cluster) -> Result<(), String> {
+    let is_up = |address| {
+        let Some(mut connection) = cluster.connect(address) else { return false };
+        connection.metadata(None).is_ok_and(|metadata| metadata.brokers.len() == 3)
+    };
+    poll(START_MAX, || cluster.brokers().into_iter().all(is_up).then_some(()))
+        .ok_or_else(|| "a broker does not start".to_owned())
 }
 
 /// Counts each record in the phase in which it was sent. Losing an acknowledged one is an error.
