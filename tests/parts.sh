@@ -20,11 +20,11 @@ LONG_ONLY="strimzi prometheus jmx quotas suites kafka-tests appliance bench memo
 SYSTEM_PARTS=$(awk '/^[a-z]/ && $1 != "skip" && $1 != "xfail" && !seen[$1]++ { print "system:" $1 }' tests/system/methods.txt)
 # These judge rates or pauses, so they run last and alone.
 NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off cluster:duplicates cluster:slow-requests
-  it:slow-requests $SYSTEM_PARTS"
+  it:slow-requests it:uptime $SYSTEM_PARTS"
 # The long parts that a release must pass, as patterns: about six hours. The simulator, crashes, upgrades and takeovers
 # are here whole, and Kafka's suites as a sample. The others repeat these, or test what seldom changes.
 RELEASE_PASS="sim:* cluster:* exchange:* migrate:* soak:* appliance:* bench:* quotas:* packages:debian
-  it:group-crash it:faults it:kills-* it:queue it:balancing it:slow-requests it:accidents
+  it:group-crash it:faults it:kills-* it:queue it:balancing it:slow-requests it:accidents it:uptime
   clients:java clients:librdkafka clients:franz clients:sarama clients:rejections
   cases:slow answers:all smoke:scram transactions:all programs:pipeline programs:streams programs:connect
   tools:ours tools:cluster container:all strimzi:switch browser:all prometheus:all jmx:clients suites:kgo
@@ -72,7 +72,7 @@ long_parts() {
     cluster:{moves,moves-mixed,resize,resize-kafka,resize-mixed,skew,skew-kafka,slow-requests} \
     cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,on-off,duplicates,groups,tiered} \
     soak:{cluster,healthy} \
-    it:{group-crash,accidents,faults,kills-1,kills-2,queue,balancing,glommio,limits,slow-requests} \
+    it:{group-crash,accidents,faults,kills-1,kills-2,queue,balancing,glommio,limits,slow-requests,uptime} \
     year:{test,sim,it} \
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic,rejections} \
     exchange:{turns,untouched,groups,tiered,stop,kill-1,kill-2,older,past} \
@@ -306,8 +306,11 @@ long_part() {
     sim:bugs) lives --test cluster bugs::;;
     it:limits) LIMITS_FULL=1 it --test hostile limits::;;
     it:group-crash) count GROUP_CRASH_SECONDS 60 600; it --test node group_crash::;;
-    it:faults) CLUSTER_FULL=1 it --test cluster -- --skip={balancing,slow_requests,planted_causes,full::accidents}::;;
+    it:faults) CLUSTER_FULL=1 it --test cluster -- --skip={balancing,slow_requests,planted_causes,full::accidents,uptime}::;;
     it:accidents) count ACCIDENTS_SEEDS 40 200; CLUSTER_FULL=1 it --test cluster full::accidents::;;
+    it:uptime)
+      need cc; count UPTIME_DAYS 400 800; count UPTIME_BATCHES 1000 1000
+      CLUSTER_FULL=1 it --test cluster full::uptime:: -- --nocapture;;
     it:slow-requests) CLUSTER_FULL=1 it --test cluster slow_requests::;;
     it:balancing) CLUSTER_FULL=1 it --test cluster balancing::;;
     it:kills-*) count CLUSTER_KILLS 50 500; CLUSTER_SEED=${2#kills-} it --test cluster kills_of_leaders;;

@@ -7,3 +7,4 @@ mod hung_disk;
 mod network;
 mod planted_causes;
 mod slow_requests;
+mod uptime;
