@@ -97,7 +97,7 @@ pub fn run(mut args: Args) -> u8 {
             .map_or(1, |()| 0);
     }
     if args.uses_own_file() {
-        if is_in("/") || is_in(image::HOME) {
+        if is_in("/") || is_in_images_home() {
             let _ = std::env::set_current_dir(OWN_HOME);
         }
         let settings = settings::load(OWN_FILE, &args.options.overrides);
@@ -132,6 +132,11 @@ pub fn load_default() -> Result<(Settings, PathBuf), String> {
 
 fn is_in(dir: &str) -> bool {
     std::env::current_dir().is_ok_and(|current| current == Path::new(dir))
+}
+
+/// A host may have a directory of that name too.
+fn is_in_images_home() -> bool {
+    image::is_inside() && is_in(image::HOME)
 }
 
 fn prepare(mut draft: Draft, args: &Args) -> Result<Settings, String> {
@@ -220,7 +225,7 @@ impl Draft {
     }
 
     fn needs_root(&self) -> bool {
-        is_in(image::HOME) && image::names_paths_in_root(&self.props, &self.root, &self.path(image::HOME))
+        is_in_images_home() && image::names_paths_in_root(&self.props, &self.root, &self.path(image::HOME))
     }
 
     fn path(&self, absolute: &str) -> PathBuf {
