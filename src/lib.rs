@@ -30,7 +30,7 @@ use cli::{Command, generate, stop};
 use commands::{
     appliance, cluster, config_check, doctor, inspect, link_tools, migrate, storage_tool, traffic,
 };
-use node::{development, start_script};
+use node::start_script;
 use start::{container, strimzi};
 use std::process::ExitCode;
 
@@ -76,7 +76,7 @@ fn run(command: Command) -> u8 {
         os::block_quit();
     }
     match command {
-        Command::Develop(options) => start::run(development::prepare(&options.overrides), &options),
+        Command::Develop(options) => start::run(container::prepare_development(&options.overrides), &options),
         Command::Start { file, options } => start::run(settings::load(&file, &options.overrides), &options),
         Command::StartFromEnv(args) => container::run(args),
         Command::Strimzi(args) => strimzi::run(&args),

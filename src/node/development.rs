@@ -13,6 +13,9 @@ use protocol::Uuid;
 use std::path::Path;
 use storage::meta_properties::{FILE, MetaProperties};
 
+/// Relative to the working directory.
+pub const LOG_DIR: &str = "data";
+
 /// All other keys have Kafka's defaults.
 const PRESETS: [(&str, &str); 13] = [
     ("process.roles", "broker,controller"),
@@ -20,7 +23,7 @@ const PRESETS: [(&str, &str); 13] = [
     ("controller.listener.names", "CONTROLLER"),
     ("listeners", "PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093"),
     ("controller.quorum.bootstrap.servers", "127.0.0.1:9093"),
-    ("log.dirs", "data"),
+    ("log.dirs", LOG_DIR),
     ("offsets.topic.replication.factor", "1"),
     ("transaction.state.log.replication.factor", "1"),
     ("transaction.state.log.min.isr", "1"),

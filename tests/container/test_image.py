@@ -119,6 +119,12 @@ class Image(Case):
         self.assertTrue((self.dir / "data/kafka/meta.properties").exists())
         self.assertIn("file-system of /data/kafka:", node.exec("corelog", "doctor").stdout)
 
+    def test_development_mode_uses_a_volume_in_the_root_directory(self) -> None:
+        sh("install", "-d", "-o", 1000, self.dir / "data")
+        node = Container(self.host, ["corelog"], mounts={"/data": self.dir / "data"})
+        node.wait_for_log("is ready")
+        self.assertTrue((self.dir / "data/meta.properties").exists())
+
     def test_the_live_health_check_needs_no_quorum(self) -> None:
         env = {
             "KAFKA_NODE_ID": 1,

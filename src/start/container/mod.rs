@@ -23,6 +23,7 @@ pub use storage::holds_partitions;
 use crate::admin::java;
 use crate::args::{Exit, Reader};
 use crate::log::Level;
+use crate::node::development;
 use crate::output;
 use crate::settings::environment::Note;
 use crate::settings::{self, Settings};
@@ -130,6 +131,15 @@ pub fn load_default() -> Result<(Settings, PathBuf), String> {
     Ok((settings, if draft.needs_root() { "/".into() } else { PathBuf::new() }))
 }
 
+/// Prepares a node in development mode. In the image, its relative log dir may be a volume in `/`.
+pub fn prepare_development(overrides: &[(String, String)]) -> Result<Settings, String> {
+    let mut draft = Draft::of_process();
+    draft.props.insert("log.dirs".to_owned(), development::LOG_DIR.to_owned());
+    draft.props.extend(overrides.iter().cloned());
+    draft.maybe_enter_root()?;
+    development::prepare(overrides)
+}
+
 fn is_in(dir: &str) -> bool {
     std::env::current_dir().is_ok_and(|current| current == Path::new(dir))
 }
@@ -141,9 +151,7 @@ fn is_in_images_home() -> bool {
 
 fn prepare(mut draft: Draft, args: &Args) -> Result<Settings, String> {
     let mut settings = draft.resolve(args)?;
-    if draft.needs_root() {
-        std::env::set_current_dir("/").map_err(|error| format!("/: {error}"))?;
-    }
+    draft.maybe_enter_root()?;
     // A startup with rejected settings must not persist the cluster id and the SCRAM users.
     settings.check_supported()?;
     storage::maybe_format(&mut draft, &settings)?;
@@ -226,6 +234,13 @@ impl Draft {
 
     fn needs_root(&self) -> bool {
         is_in_images_home() && image::names_paths_in_root(&self.props, &self.root, &self.path(image::HOME))
+    }
+
+    fn maybe_enter_root(&self) -> Result<(), String> {
+        if self.needs_root() {
+            std::env::set_current_dir("/").map_err(|error| format!("/: {error}"))?;
+        }
+        Ok(())
     }
 
     fn path(&self, absolute: &str) -> PathBuf {
