@@ -1,10 +1,13 @@
 //! A year of uptime: three nodes whose clocks step a day at a time, under clients that keep their connections
-//! and under ever new names. `UPTIME_DAYS` is the number of days, and `UPTIME_BATCHES` that of the batches
-//! in each day's segment, which a debug build needs lowered.
+//! and under ever new names.
 //!
 //! - Everything expires on its day, and no node logs a warning.
 //! - From the middle to the end, nothing grows but the state of the segments that are kept.
 //! - A restart after that takes at most twice the memory of the first start.
+//!
+//! `UPTIME_DAYS` is the number of days. With fewer than 100 the heap still grows in the second half, until
+//! each node has the 16 scrapes that it keeps for rates. `UPTIME_BATCHES` is the number of batches in each
+//! day's segment; a debug build needs a small one.
 
 mod brokers;
 mod daily;
