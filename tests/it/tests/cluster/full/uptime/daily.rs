@@ -202,8 +202,8 @@ pub fn create_topic(
     })
 }
 
-/// Writes to `WEEKLY` with idempotence, and in a transaction that aborts on every other day. Returns the first
-/// offset and both producer ids.
+/// Writes to `WEEKLY` with idempotence, and in a transaction that aborts on every other day. Returns the
+/// first offset and both producer ids.
 fn produce(client: &mut Brokers, name: &str, leader: i32, now: Timestamp) -> (Offset, [i64; 2]) {
     let idempotent = client.init_producer_id(leader, None);
     let records = batch(now, idempotent, 0, false);

@@ -82,7 +82,7 @@ impl Usage {
             ("descriptors", before.descriptor_count, self.descriptor_count, 0),
             ("series", before.series_count, self.series_count, 0),
             ("segments", before.segment_count, self.segment_count, kept_segment_count),
-            // Other processes change how many events one wake-up serves. A leaked timer shows in every window.
+            // Load changes how many events one wake-up serves. A leaked timer shows in every window.
             ("wake-ups", windows(before).max().unwrap_or(0), windows(self).min().unwrap_or(0), 0),
         ];
         let grown =
