@@ -58,6 +58,9 @@ pub(super) struct Pressure {
     /// The connection with the node's only overdraft. It holds it while its frame is received
     /// (`Input::has_overdraft`), and until that memory is released.
     holder: Option<ConnId>,
+    /// The overdraft goes to the oldest and the newest of `starved` in turn, so that a client does not wait
+    /// until a crowd of stalled ones has been tried.
+    is_newest_next: bool,
     /// When `holder` acquired the overdraft.
     held_since: Mono,
     /// Connections with a frame in the reserve, until its memory is released.
@@ -176,7 +179,7 @@ fn has_large_frame(id: ConnId, buffers: &Buffers) -> bool {
 }
 
 impl Sockets {
-    /// Retries all starved connections, or tries to give the overdraft to the first if the budget is still
+    /// Retries all starved connections, or tries to give the overdraft to one if the budget is still
     /// exceeded.
     pub(super) fn feed_starved(&mut self, is_over: bool, now: Mono) {
         let Self { table, pressure, buffers, schedule, .. } = self;
@@ -200,11 +203,15 @@ impl Sockets {
             for id in pressure.starved.drain(..) {
                 table.get(id).expect("closed connections were removed above").queue_read(schedule);
             }
-        } else if let Some(first) = pressure.starved.first().and_then(|&id| table.get(id))
-            && pressure.try_overdraft(first, buffers, now)
+            return;
+        }
+        let index = if pressure.is_newest_next { pressure.starved.len().saturating_sub(1) } else { 0 };
+        if let Some(next) = pressure.starved.get(index).and_then(|&id| table.get(id))
+            && pressure.try_overdraft(next, buffers, now)
         {
-            first.queue_read(schedule);
-            pressure.starved.remove(0);
+            next.queue_read(schedule);
+            pressure.starved.remove(index);
+            pressure.is_newest_next = !pressure.is_newest_next;
         }
     }
 
