@@ -222,8 +222,11 @@ impl Buffers {
         self.budget.is_over()
     }
 
-    pub fn is_within_allowance(&self) -> bool {
-        self.budget.used().saturating_sub(self.budget.limit.load(Ordering::Relaxed)) < self.budget.allowance
+    /// Whether a slow client may keep a buffer of `size` beyond the budget. Frames that need most of the
+    /// allowance are read one at a time, or parts of several would add to a whole one.
+    pub fn is_within_allowance(&self, size: usize) -> bool {
+        let excess = self.budget.used().saturating_sub(self.budget.limit.load(Ordering::Relaxed));
+        excess < self.budget.allowance && size as u64 <= self.budget.allowance / 4
     }
 
     /// Whether `size` more bytes fit within the budget.

@@ -237,7 +237,9 @@ impl Sockets {
                 // A muted connection is not at fault, and may keep a small buffer.
                 let is_muted = conn.is_held_up() && conn.input.size() <= FRAME_ALLOCATION_MAX;
                 let is_slow = !conn.to_read && now.since(self.pressure.held_since) >= OVERDRAFT_LEASE;
-                let yields = is_slow && self.buffers.is_waited_for() && self.buffers.is_within_allowance();
+                let yields = is_slow
+                    && self.buffers.is_waited_for()
+                    && self.buffers.is_within_allowance(conn.input.size());
                 conn.input.has_overdraft = !is_muted && !yields;
                 ended = stuck(conn);
                 conn.input.has_overdraft.then_some(conn.progress_at.after(PROGRESS_TIMEOUT))
