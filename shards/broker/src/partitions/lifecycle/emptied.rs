@@ -248,10 +248,9 @@ fn is_last_resort(
     if topic.config.unclean_leader_election_enable {
         return !image.replicas.iter().any(|id| *id != own && is_online(node, image, *id));
     }
-    let mut by_rank = [&image.isr, &image.elr, &image.last_known_elr, &image.replicas].into_iter().flatten();
-    // A replica that is not `LOST` may be empty too: its log was created while this broker seemed to lead.
+    // Another replica may have created its empty log while this broker seemed to lead, and waits no longer.
     let is_lost = |id: &BrokerId| image.directory_of(*id) == Some(directory::LOST);
     image.replicas.iter().all(|id| is_lost(id) || is_online(node, image, *id))
-        && by_rank.find(|id| is_lost(id)) == Some(&own)
+        && is_lost(&own)
         && others.are_empty(own, key, image)
 }
