@@ -8,3 +8,4 @@ mod network;
 mod planted_causes;
 mod slow_requests;
 mod stores;
+mod uptime;
