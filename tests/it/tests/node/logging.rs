@@ -2,6 +2,7 @@
 
 use client::Connection;
 use it::node::Node;
+use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::client::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
@@ -78,8 +79,8 @@ fn a_steady_produce_and_consume_load_logs_nothing() {
 fn broker_logger_level_is_dynamic() {
     let mut node = Node::up("told", &[]);
     let mut connection = connect(&node);
-    // Kafka's logger name for the code that serves clients.
-    let name = "kafka.server.KafkaApis".into();
+    // Kafka's logger name for the code that loads coordinators.
+    let name = "org.apache.kafka.coordinator.common.runtime.CoordinatorRuntime".into();
     let config = AlterableConfig { name, config_operation: 0, value: Some("DEBUG".into()) };
     let resource = AlterConfigsResource {
         resource_type: BROKER_LOGGER,
@@ -89,12 +90,9 @@ fn broker_logger_level_is_dynamic() {
     let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
     let response = connection.call_highest(&request).expect("a response");
     assert_eq!(response.responses[0].error_code, 0, "{response:?}");
-    // A malformed frame.
-    let mut hostile = std::net::TcpStream::connect(node.address()).expect("the node listens");
-    std::io::Write::write_all(&mut hostile, b"\0\0\0\x04\x7f\xff\0\0").expect("the produce succeeds");
-    let mut rest = Vec::new();
-    let _ = std::io::Read::read_to_end(&mut hostile, &mut rest);
-    node.wait_until("it is told", |node| node.times_logged("closing a connection") > 0);
+    let find = FindCoordinatorRequest { key: "g".into(), ..Default::default() };
+    connection.call(&find, 3).expect("a response");
+    node.wait_until("the debug message is logged", |node| node.times_logged("loaded coordinator") > 0);
     assert!(node.stop().success());
     assert!(node.log().contains("a core has stopped"), "{}", node.log());
 }
