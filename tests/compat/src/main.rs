@@ -14,7 +14,7 @@
 //!                   `smoke mtls` over TLS
 //!   compat suites   the test suites of franz-go, librdkafka and sarama on clusters; `suites kafka` on Kafka
 //!   compat exchange one directory used by Kafka and the binary in turn, stopped or killed in the middle of
-//!                   writing, with a ledger of every record; `exchange turns` has real clients in the kills too
+//!                   writing, with a ledger of every record; `exchange turns` adds real clients to the kills
 //!   compat rounds   the same under a workload by seed, stopped or killed, with Kafka 4.4, 4.0, 3.9 and 3.6;
 //!                   part of `exchange --full`
 //!   compat past     replicas that Kafka 4.4 and 3.9 have aged by seed are taken over; part of `exchange
