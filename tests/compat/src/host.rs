@@ -1,7 +1,7 @@
 //! Runs a node as Corelog or Apache Kafka, so that the same test works on both.
 //!
-//! Only this file formats and starts Kafka's nodes. Each is a child process, which `Node::stop` and
-//! `Node::kill` end, as does dropping the `Node`.
+//! Each of Kafka's nodes is a child process, which `Node::stop` and `Node::kill` end, as does dropping the
+//! `Node`.
 
 use crate::here;
 use it::node::{CLUSTER_ID, Node};
