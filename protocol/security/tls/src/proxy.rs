@@ -282,20 +282,9 @@ fn in_url(url: &str, default_port: Option<u16>) -> Option<Proxy> {
         "https" => default_port.and(Some(443)),
         _ => return None,
     };
-    let credentials = uri.authority()?.as_str().rsplit_once('@').map(|(it, _)| percent_decode(it));
+    let credentials = uri.authority()?.as_str().rsplit_once('@');
+    let credentials = credentials.map(|(it, _)| Vec::from_iter(percent_encoding::percent_decode_str(it)));
     Some(Proxy::new(uri.host()?, uri.port_u16().or(default_port)?, credentials.as_deref()))
-}
-
-fn percent_decode(text: &str) -> Vec<u8> {
-    let mut parts = text.split('%');
-    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
-    for part in parts {
-        let digits = part.get(..2).filter(|it| it.bytes().all(|byte| byte.is_ascii_hexdigit()));
-        let byte = digits.and_then(|it| u8::from_str_radix(it, 16).ok());
-        bytes.push(byte.unwrap_or(b'%'));
-        bytes.extend_from_slice(&part.as_bytes()[if byte.is_some() { 2 } else { 0 }..]);
-    }
-    bytes
 }
 
 #[cfg(test)]
