@@ -96,6 +96,9 @@ pub enum MaintenanceTask {
 
 pub struct Wheel<T> {
     slots: Vec<Vec<(u64, T)>>,
+    /// The allocations of emptied slots. Left in place, they would in time give every slot the capacity of
+    /// its busiest millisecond.
+    spare: Vec<Vec<(u64, T)>>,
     /// One bit a slot: whether it holds anything.
     filled: [u64; WORDS],
     /// All slots before this tick have been emptied.
@@ -109,6 +112,7 @@ impl<T> Default for Wheel<T> {
     fn default() -> Self {
         Self {
             slots: std::iter::repeat_with(Vec::new).take(SLOTS).collect(),
+            spare: Vec::new(),
             filled: [0; WORDS],
             next_tick: 0,
             len: 0,
@@ -127,8 +131,17 @@ impl<T> Wheel<T> {
 
     fn put(&mut self, tick: u64, item: T) {
         let slot = (tick % SLOTS as u64) as usize;
-        self.slots[slot].push((tick, item));
-        self.filled[slot / 64] |= 1 << (slot % 64);
+        let entries = &mut self.slots[slot];
+        if entries.is_empty() {
+            *entries = self.spare.pop().unwrap_or_default();
+            self.filled[slot / 64] |= 1 << (slot % 64);
+        }
+        entries.push((tick, item));
+    }
+
+    fn on_emptied(&mut self, slot: usize) {
+        self.spare.push(std::mem::take(&mut self.slots[slot]));
+        self.filled[slot / 64] &= !(1 << (slot % 64));
     }
 
     /// Removes an entry that was inserted with `deadline`, if it has not fired.
@@ -142,7 +155,7 @@ impl<T> Wheel<T> {
         entries.swap_remove(index);
         self.len -= 1;
         if entries.is_empty() {
-            self.filled[slot / 64] &= !(1 << (slot % 64));
+            self.on_emptied(slot);
         }
         if self.len == 0 {
             self.deadline = Mono::NEVER;
@@ -158,27 +171,23 @@ impl<T> Wheel<T> {
         }
         // After a long sleep one round over all slots sees every entry.
         let mut tick = self.next_tick.max((last + 1).saturating_sub(SLOTS as u64));
-        let first = tick;
-        while tick <= last {
-            let slot = (tick % SLOTS as u64) as usize;
-            if self.filled[slot / 64] & (1 << (slot % 64)) != 0 {
-                let entries = &mut self.slots[slot];
-                let mut index = 0;
-                while index < entries.len() {
-                    if entries[index].0 <= last {
-                        due.push(entries.swap_remove(index).1);
-                        self.len -= 1;
-                    } else {
-                        index += 1;
-                    }
-                }
-                if entries.is_empty() {
-                    self.filled[slot / 64] &= !(1 << (slot % 64));
+        while let Some(filled) = self.next_filled(tick, last + 1) {
+            let slot = (filled % SLOTS as u64) as usize;
+            let entries = &mut self.slots[slot];
+            let mut index = 0;
+            while index < entries.len() {
+                if entries[index].0 <= last {
+                    due.push(entries.swap_remove(index).1);
+                    self.len -= 1;
+                } else {
+                    index += 1;
                 }
             }
-            tick += 1;
+            if entries.is_empty() {
+                self.on_emptied(slot);
+            }
+            tick = filled + 1;
         }
-        debug_assert!(tick >= first);
         self.next_tick = self.next_tick.max(last + 1);
         self.deadline = self.next_due();
     }
@@ -196,21 +205,29 @@ impl<T> Wheel<T> {
     fn next_due(&self) -> Mono {
         let (mut first, mut seen_count) = (u64::MAX, 0);
         let (mut tick, end) = (self.next_tick, self.next_tick + SLOTS as u64);
-        while tick < end.min(first) && seen_count < self.len {
-            let slot = (tick % SLOTS as u64) as usize;
-            let bits = self.filled[slot / 64] >> (slot % 64);
-            if bits & 1 == 0 {
-                tick += u64::from(bits.trailing_zeros()).min(64 - tick % 64);
-                continue;
-            }
+        while seen_count < self.len
+            && let Some(filled) = self.next_filled(tick, end.min(first))
+        {
+            let slot = (filled % SLOTS as u64) as usize;
             seen_count += self.slots[slot].len();
             if seen_count > PASSED_COUNT_MAX {
-                return Mono(tick * TICK_NS);
+                return Mono(filled * TICK_NS);
             }
             first = self.slots[slot].iter().fold(first, |first, (due, _)| first.min(*due));
-            tick += 1;
+            tick = filled + 1;
         }
         Mono(first.saturating_mul(TICK_NS))
+    }
+
+    /// The first tick from `tick` on and before `end` whose slot holds anything.
+    fn next_filled(&self, mut tick: u64, end: u64) -> Option<u64> {
+        while tick < end {
+            match self.filled[(tick % SLOTS as u64) as usize / 64] >> (tick % 64) {
+                0 => tick += 64 - tick % 64,
+                bits => return Some(tick + u64::from(bits.trailing_zeros())).filter(|tick| *tick < end),
+            }
+        }
+        None
     }
 
     #[must_use]
@@ -259,6 +276,16 @@ mod tests {
             }
         }
         assert_eq!(fired, 20_000);
+    }
+
+    #[test]
+    fn memory_follows_the_pending_timers_and_not_the_slots_ever_used() {
+        let (mut wheel, mut due) = (Wheel::default(), Vec::new());
+        for ms in 0..2 * SLOTS as i64 {
+            wheel.insert(Mono(0).after_ms(ms + 3), ());
+            wheel.expire(Mono(0).after_ms(ms), &mut due);
+        }
+        assert!(wheel.slots.iter().chain(&wheel.spare).filter(|it| it.capacity() > 0).count() <= 4);
     }
 
     #[test]

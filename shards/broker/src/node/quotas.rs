@@ -169,9 +169,10 @@ impl Quotas {
         now: Mono,
         amount: f64,
     ) -> i32 {
+        self.maybe_forget(now);
         let Some(Limit { payer, per_second }) = self.limit(image, kind, client) else { return 0 };
         let key = (kind, payer);
-        if !self.has_capacity(now, &key) {
+        if !self.has_capacity(&key) {
             self.uncounted += 1;
             return 0;
         }
@@ -222,9 +223,10 @@ impl Quotas {
         reports.collect()
     }
 
-    /// Whether the entity has or may get a meter. Removes idle meters once per window.
-    fn has_capacity(&mut self, now: Mono, key: &(QuotaKind, QuotaKey)) -> bool {
+    /// Once per window, removes idle meters and the cached quotas, which the clients in use look up again.
+    fn maybe_forget(&mut self, now: Mono) {
         if self.forget_at <= now {
+            (self.limits, self.limits_size) = (Map::default(), 0);
             let idle_ms_max = self.idle_ms_max(now);
             self.usages.retain(|_, meter| {
                 meter.maybe_retire(now, idle_ms_max);
@@ -232,6 +234,10 @@ impl Quotas {
             });
             self.forget_at = now.after_ms(self.window.longest_ms() as i64);
         }
+    }
+
+    /// Whether the entity has or may get a meter.
+    fn has_capacity(&self, key: &(QuotaKind, QuotaKey)) -> bool {
         // Per-user meters are exempt from the limit: a client can invent client ids, but not users.
         self.usages.len() < USAGES_COUNT_MAX || key.1.client_id.is_empty() || self.usages.contains_key(key)
     }
@@ -254,9 +260,10 @@ impl Quotas {
 
     /// Another shard has created these meters.
     pub fn adopt(&mut self, now: Mono, meters: &[QuotaMeter]) {
+        self.maybe_forget(now);
         for QuotaMeter { kind, payer, meter } in meters {
             let key = (*kind, payer.clone());
-            if meter.is_retired() || !self.has_capacity(now, &key) {
+            if meter.is_retired() || !self.has_capacity(&key) {
                 continue;
             }
             let own = self.usages.entry(key).or_insert_with(|| Arc::clone(meter));
