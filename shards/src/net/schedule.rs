@@ -13,7 +13,7 @@
 //! as pays.
 //!
 //! Requests are handled after all receives of their turn, so the clock cannot end those. A turn has a budget
-//! of estimated cost instead, which shrinks while turns take longer than estimated.
+//! of estimated cost instead.
 //!
 //! Bytes and calls have fixed estimates. What a frame costs beyond them is measured for each connection: the
 //! time of a turn's passes, with their writes, corrects the estimates of all who had a frame in it. A
@@ -48,9 +48,8 @@ const LIGHT_NS_MAX: u64 = 50_000;
 const CREDIT_DIVISOR: u64 = 32;
 const CREDIT_NS_MAX: i64 = 40_000;
 const DEBT_NS_MAX: i64 = 1_000_000;
-/// The estimate covers a shorter pass, and a longer one may include a pause of the host.
+/// Shorter work takes only its usual cost from the credit, since cold caches may explain the rest.
 const MEASURED_NS_MIN: u64 = 300_000;
-const MEASURED_NS_MAX: u64 = 2_000_000;
 
 /// A receive with the send of its responses, a request without its bytes, and a turn without its requests.
 const CALL_NS: u64 = 6_000;
@@ -72,11 +71,6 @@ const SLICE_SIZE_MIN: usize = 32 << 10;
 const ROUND_FRAMES_MAX: usize = 1024;
 /// Each grant ends with a send, which fewer responses would not pay for.
 const SHARE_FRAMES_MIN: usize = 16;
-
-/// The budget of a turn is `scale / SCALE_MAX` of its time.
-const SCALE_MAX: u64 = 256;
-/// Other work than that of connections may be what takes long, and must not leave them nothing.
-const SCALE_MIN: u64 = SCALE_MAX / 4;
 
 /// The requests of other shards that a short turn takes from the channels.
 const SHORT_REQUESTS_COUNT_MAX: usize = 128;
@@ -108,9 +102,6 @@ pub struct Account {
     recent_ns: u64,
     /// The virtual time at which its last service ended, by direction.
     finish: [u64; 2],
-    /// Cost beyond its grants, which delays its next receive. In `finish` it would add up while the
-    /// connection is quiet and the virtual time stands still.
-    measured_ns: u64,
     /// The cost of one of its frames without the bytes; at least `FRAME_NS`.
     frame_ns: u64,
     is_expensive: bool,
@@ -118,7 +109,7 @@ pub struct Account {
     has_waited: bool,
 }
 
-/// By how much the estimates of a turn's frames change, in parts of `SCALE_MAX`.
+/// The factor for the estimates of a turn's frames, in parts of [`Correction::NONE`].
 #[derive(Clone, Copy)]
 pub struct Correction(u64);
 
@@ -186,7 +177,6 @@ pub struct Schedule {
     /// Between these times turns may take `EXPENSIVE_TURN_NS`.
     expensive_from: Mono,
     expensive_until: Mono,
-    scale: u64,
     /// A light client of another shard has a request in this turn.
     has_guest: bool,
     /// Large sends or writes were ready when this turn began.
@@ -225,7 +215,6 @@ impl Account {
             active_at: Mono(0),
             recent_ns: LIGHT_NS_MAX + 1,
             finish: [0; 2],
-            measured_ns: 0,
             frame_ns: FRAME_NS,
             is_expensive: false,
             has_waited: false,
@@ -237,21 +226,17 @@ impl Account {
         Self { finish: [0; 2], ..self }
     }
 
-    /// Charges a pass that was spent on this connection. An expensive one has paid for it with its grant.
-    pub fn charge_measured(&mut self, ns: u64) {
+    /// Takes a long pass that was spent on this connection from its credit, so that its estimate can rise. An
+    /// expensive one has paid with its grant.
+    pub fn charge_pass(&mut self, ns: u64) {
         if ns >= MEASURED_NS_MIN && !self.is_expensive {
-            self.charge_later(ns.min(MEASURED_NS_MAX));
+            self.debit(ns);
         }
     }
 
-    /// Charges a request for a partition of another shard, whose time this shard cannot measure.
+    /// Takes a request for a partition of another shard from the credit. This shard cannot measure its time.
     pub fn charge_message(&mut self) {
-        self.charge_later(FRAME_NS);
-    }
-
-    fn charge_later(&mut self, ns: u64) {
-        self.debit(ns);
-        self.measured_ns = (self.measured_ns + ns).min(MEASURED_NS_MAX);
+        self.debit(FRAME_NS);
     }
 
     /// The estimate of a quiet connection does not rise: with cold caches a lone request costs many times as
@@ -259,11 +244,6 @@ impl Account {
     pub fn correct(&mut self, correction: Correction) {
         let ns = correction.of(self.frame_ns);
         self.frame_ns = if self.credit_ns > 0 { ns.min(self.frame_ns) } else { ns };
-    }
-
-    /// What a frame is charged. A smaller error is within the noise, and `scale` makes up for it.
-    fn budgeted_frame_ns(&self) -> u64 {
-        if self.is_expensive { self.frame_ns } else { FRAME_NS }
     }
 
     fn debit(&mut self, ns: u64) {
@@ -274,8 +254,10 @@ impl Account {
 }
 
 impl Correction {
+    const NONE: Self = Self(256);
+
     fn of(self, ns: u64) -> u64 {
-        (ns * self.0 / SCALE_MAX).max(FRAME_NS)
+        (ns * self.0 / Self::NONE.0).max(FRAME_NS)
     }
 }
 
@@ -290,7 +272,7 @@ impl Grant {
     /// The frames that the connection may deliver.
     pub fn frames_max(&self, account: &Account) -> usize {
         let share = (ROUND_FRAMES_MAX / (self.rivals_count + 1)).max(SHARE_FRAMES_MIN);
-        ((self.allowance_ns / account.budgeted_frame_ns()) as usize).clamp(1, share)
+        ((self.allowance_ns / account.frame_ns) as usize).clamp(1, share)
     }
 }
 
@@ -316,7 +298,6 @@ impl Default for Schedule {
             short_until: Mono(0),
             expensive_from: Mono(0),
             expensive_until: Mono(0),
-            scale: SCALE_MAX,
             has_guest: false,
             has_large_work: false,
             is_storm: false,
@@ -348,28 +329,20 @@ impl Schedule {
     /// An estimate moves a quarter of the way, and at most doubles, so one pause of the host changes little.
     pub fn on_handled(&mut self, took_ns: u64, events_count: usize) -> Correction {
         if !self.measures_costs || (self.senders.is_empty() && events_count == 0) {
-            return Correction(SCALE_MAX);
+            return Correction::NONE;
         }
         let estimated_ns = (self.frames_ns + events_count as u64 * self.event_ns).max(1);
-        let ratio = took_ns.saturating_sub(self.fixed_ns) * SCALE_MAX / estimated_ns;
-        let correction = Correction((3 * SCALE_MAX + ratio.min(5 * SCALE_MAX)) / 4);
+        let Correction(one) = Correction::NONE;
+        let ratio = took_ns.saturating_sub(self.fixed_ns) * one / estimated_ns;
+        let correction = Correction((3 * one + ratio.min(5 * one)) / 4);
         if events_count > 0 {
             self.event_ns = correction.of(self.event_ns);
         }
         correction
     }
 
-    /// Fits the budget of later turns to the time that this one has taken.
     pub fn on_turn_end(&mut self, now: Mono) {
-        let took_ns = now.0.saturating_sub(self.now.0);
-        self.durations_ns = [self.durations_ns[1], took_ns];
-        let spent_ns: u64 = self.queues.iter().map(Queue::spent_ns).sum();
-        let expected_ns = self.turn_ns().max(spent_ns);
-        if took_ns <= expected_ns {
-            self.scale = (self.scale + self.scale / 16 + 1).min(SCALE_MAX);
-        } else if took_ns > expected_ns * 3 / 2 && spent_ns >= self.budget_ns() / 2 {
-            self.scale = (self.scale * 3 / 4).max(SCALE_MIN);
-        }
+        self.durations_ns = [self.durations_ns[1], now.0.saturating_sub(self.now.0)];
     }
 
     /// Another shard has sent a request of a light client.
@@ -405,12 +378,9 @@ impl Schedule {
             (false, true) => Lane::Quiet,
             (false, false) => Lane::Busy,
         };
-        let (measured_ns, next_ns) = match direction {
-            Direction::Receive => (std::mem::take(&mut account.measured_ns), account.budgeted_frame_ns()),
-            Direction::Send => (0, 0),
-        };
+        let next_ns = if direction == Direction::Receive { account.frame_ns } else { 0 };
         let earliest = queue.virtual_ns.saturating_sub(if account.has_waited { next_ns } else { 0 });
-        let start = (account.finish[direction as usize] + measured_ns).max(earliest);
+        let start = account.finish[direction as usize].max(earliest);
         queue.arrived.push(Arrival { conn, lane, recent_ns, start, next_ns });
     }
 
@@ -508,11 +478,10 @@ impl Schedule {
             if grant.overruns {
                 self.yields_until = Mono(self.now.0 + 2 * account.frame_ns);
             }
-            account.is_expensive =
-                account.frame_ns >= EXPENSIVE_FRAME_NS_MIN && frames_ns * SCALE_MIN > usual_ns * SCALE_MAX;
+            account.is_expensive = account.frame_ns >= EXPENSIVE_FRAME_NS_MIN && frames_ns > 4 * usual_ns;
         }
         let queue = &mut self.queues[grant.direction as usize];
-        let ns = fixed_ns + frames_count * account.budgeted_frame_ns();
+        let ns = fixed_ns + frames_ns;
         queue.spent_ns[grant.lane as usize] += ns;
         account.active_at = self.now;
         account.debit(if ns >= MEASURED_NS_MIN { ns } else { usual_ns });
@@ -565,7 +534,7 @@ impl Schedule {
         if self.is_short() { SHORT_REQUESTS_COUNT_MAX } else { usize::MAX }
     }
 
-    fn turn_ns(&self) -> u64 {
+    fn budget_ns(&self) -> u64 {
         match self.is_short() {
             #[cfg(test)]
             _ if self.is_first_come => u64::from(u32::MAX),
@@ -574,10 +543,6 @@ impl Schedule {
             false if (self.expensive_from..self.expensive_until).contains(&self.now) => EXPENSIVE_TURN_NS,
             false => LONG_TURN_NS,
         }
-    }
-
-    fn budget_ns(&self) -> u64 {
-        self.turn_ns() * self.scale / SCALE_MAX
     }
 }
 

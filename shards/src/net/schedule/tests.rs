@@ -111,7 +111,7 @@ impl Core {
         }
         for conn in &served {
             let client = &mut clients[conn.0 as usize];
-            client.account.charge_measured(client.measured_ns);
+            client.account.charge_pass(client.measured_ns);
             client.cost_ns += client.measured_ns;
             now.0 += client.measured_ns;
         }
@@ -298,11 +298,11 @@ fn turn_ends_by_time_when_work_takes_longer_than_estimated() {
 }
 
 #[test]
-fn requests_of_other_shards_leave_the_connections_a_quarter_of_a_turn() {
+fn requests_of_other_shards_are_not_charged_to_the_connections() {
     let mut core = Core::new(Direction::Receive, (0..200).map(|_| endless(requests(1, 100))));
     core.messages_count = 8_000;
     core.run(1_000);
-    assert_eq!(core.schedule.budget_ns(), LONG_TURN_NS / 4);
+    assert!(core.clients.iter().all(|client| client.cost_ns > 0 && client.account.frame_ns < 2 * FRAME_NS));
 }
 
 #[test]
