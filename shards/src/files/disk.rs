@@ -85,6 +85,17 @@ impl RealFile {
         }
         self.lock_users.as_ref().map(|users| users.enter(access))
     }
+
+    /// A read that the page cache serves whole does not count as cold. Otherwise the scan of a share group
+    /// would add `mmap`, `mincore` and `munmap` to every later response from this file.
+    fn read_cached(&self, buf: &mut [u8], position: u64) -> Option<usize> {
+        if self.is_direct || self.was_read_cold.load(Ordering::Relaxed) {
+            return None;
+        }
+        let _use = self.lock_users.as_ref().map(|users| users.enter(Access::Read));
+        let size = sys::file::try_pread(self.file().as_raw_fd(), buf, position).ok()?;
+        (size == buf.len() || position + size as u64 >= self.len().ok()?).then_some(size)
+    }
 }
 
 impl Drop for RealFile {
@@ -173,6 +184,9 @@ pub fn use_lock(file: &FileRef, access: Access) -> Option<LockUse> {
 
 impl File for RealFile {
     fn read_at(&self, buf: &mut [u8], position: u64) -> io::Result<usize> {
+        if let Some(size) = self.read_cached(buf, position) {
+            return Ok(size);
+        }
         let _use = self.use_lock(Access::Read);
         if self.is_direct {
             uncached::read_at(self.file(), buf, position)
@@ -406,5 +420,27 @@ impl Disk for RealDisk {
 
     fn space(&self, path: &Path) -> io::Result<DiskSpace> {
         sys::file::space(path)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_read_from_the_page_cache_does_not_count_as_cold() {
+        const END: u64 = 8 << 20;
+        // The temporary folder may be a tmpfs, which rejects every read that must not wait.
+        let path = std::env::current_exe().unwrap().with_extension(format!("{}.cold", std::process::id()));
+        let file = RealDisk::default().open(&path, OpenMode::Truncate).unwrap();
+        fs::remove_file(path).unwrap();
+        let file: &RealFile = file.as_any().unwrap().downcast_ref().unwrap();
+        // The start of the file is a hole, which is not in the page cache.
+        file.write_at(b"records", END).unwrap();
+        let mut block = [0; 100];
+        let can_try = sys::file::try_pread(file.file().as_raw_fd(), &mut block, END).is_ok();
+        assert_eq!((file.read_at(&mut block, END).unwrap(), &block[..7]), (7, &b"records"[..]));
+        assert_eq!(file.was_read_cold.load(Ordering::Relaxed), !can_try);
+        assert_eq!((file.read_at(&mut block, 0).unwrap(), block), (100, [0; 100]));
     }
 }

@@ -89,11 +89,14 @@ pub fn read_direct(file: i32, buffer: &mut AlignedBuffer, len: usize, position: 
 
 /// Whether a read at `position` would wait, as it does for a page that the disk is still filling.
 pub fn would_block(file: i32, position: u64) -> bool {
-    let mut byte = 0_u8;
-    let slice = libc::iovec { iov_base: (&raw mut byte).cast(), iov_len: 1 };
-    // SAFETY: the slice is the byte above.
-    let read = unsafe { libc::preadv2(file, &raw const slice, 1, position as libc::off_t, libc::RWF_NOWAIT) };
-    check(read).is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
+    try_pread(file, &mut [0], position).is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
+}
+
+/// Reads as far as the page cache has the bytes. Fails with `WouldBlock` if it lacks the first.
+pub fn try_pread(file: i32, bytes: &mut [u8], position: u64) -> io::Result<usize> {
+    let slice = libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: bytes.len() };
+    // SAFETY: the slice describes `bytes`, which nothing else uses meanwhile.
+    check(unsafe { libc::preadv2(file, &raw const slice, 1, position as libc::off_t, libc::RWF_NOWAIT) })
 }
 
 /// The bytes of a range that are in the page cache.
