@@ -154,8 +154,16 @@ pub struct Now {
 }
 
 /// Kafka's `Uuid`: 16 bytes, shown as 22 characters of URL-safe base64 without padding.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct Uuid(pub [u8; 16]);
+
+/// As one number, an id hashes in half the instructions that it takes as an array.
+impl std::hash::Hash for Uuid {
+    #[inline]
+    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
+        state.write_u128(u128::from_le_bytes(self.0));
+    }
+}
 
 const BASE64_URL: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 

@@ -155,10 +155,12 @@ impl FetchResponseWriter {
         records_size: Option<usize>,
     ) -> Result<usize, EncodeError> {
         let flexible = self.remaining.flexible;
-        put_i32(out, partition.partition_index);
-        put_i16(out, partition.error_code);
-        put_i64(out, partition.high_watermark);
-        put_i64(out, partition.last_stable_offset);
+        let mut fixed = [0; 22];
+        fixed[..4].copy_from_slice(&partition.partition_index.to_be_bytes());
+        fixed[4..6].copy_from_slice(&partition.error_code.to_be_bytes());
+        fixed[6..14].copy_from_slice(&partition.high_watermark.to_be_bytes());
+        fixed[14..].copy_from_slice(&partition.last_stable_offset.to_be_bytes());
+        out.extend_from_slice(&fixed);
         if self.version >= 5 {
             put_i64(out, partition.log_start_offset);
         }
