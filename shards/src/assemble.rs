@@ -26,11 +26,12 @@ use storage::jobs::boot::BootNote;
 use storage::jobs::dir::LockedDir;
 
 use crate::cpus::{Layout, SHARDS_DEFAULT_MAX, Usable};
-use crate::event_loop::Notify;
 use crate::files::disk::RealDisk;
 use crate::files::volume::Volume;
+use crate::net::stores::{HttpsListener, Resolve, Stores};
 use crate::net::{limits, listeners};
 use crate::node::{Running, run};
+use crate::notice::Notify;
 use crate::observer::Observer;
 use crate::remote_store;
 use crate::setup::{CoreContext, LogDirSetup, Runtime, Setup, StartError};
@@ -61,10 +62,10 @@ pub struct Parts {
     /// A random seed that must stay secret.
     pub secret_seed: security::secret::Secret,
     /// `corelog.admin.tls` and `corelog.metrics.tls`
-    pub https: Vec<crate::HttpsListener>,
+    pub https: Vec<HttpsListener>,
     pub retention_hold: RetentionHold,
     /// Resolves config providers in dynamic configs.
-    pub resolve: crate::Resolve,
+    pub resolve: Resolve,
     /// Receives log messages and lifecycle events.
     pub notify: Notify,
 }
@@ -208,7 +209,7 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     }
     let mut setup = setup(&parts, Arc::clone(&disk));
     setup.devices = devices;
-    let tls = crate::Stores::start(&parts.config, &parts.https, parts.resolve, &parts.notify);
+    let tls = Stores::start(&parts.config, &parts.https, parts.resolve, &parts.notify);
     let tls = Arc::new(tls.map_err(AssembleError::Tls)?);
     setup.tls = Arc::clone(&tls);
     let shards = layout.shards;

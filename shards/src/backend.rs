@@ -34,6 +34,9 @@ use crate::files::volume::{Access, LockUse};
 use crate::sys;
 pub use bell::Bell;
 
+/// An append up to this size is never cut. A slice ends at a multiple of it, so that it fills large folios.
+pub const SMALL_SIZE_MAX: usize = 64 << 10;
+
 /// Identifies a socket to the backend. Events carry only 62 bits of it, so it must be below 2^62.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct WatchKey(pub u64);

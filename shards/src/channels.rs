@@ -45,7 +45,7 @@ pub enum ChannelMessage {
     Connection(Box<Moving>),
 }
 
-const _: () = assert!(size_of::<ChannelMessage>() <= 152);
+const _: () = assert!(size_of::<ChannelMessage>() <= 160);
 
 /// The capacity of a channel with few cores. It shrinks with more cores, since every pair has one.
 const CHANNEL_CAPACITY_MAX: usize = 256;

@@ -1,23 +1,24 @@
 //! The monotonic clock and the wall clock of the event loops.
 
 use std::sync::OnceLock;
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use protocol::{Mono, Now, Timestamp};
 
-/// The origin of the monotonic clock, shared by all cores.
-static START: OnceLock<Instant> = OnceLock::new();
+use crate::sys::thread::clock_ns;
 
-/// The monotonic clock.
+/// The origin of the monotonic clock, shared by all cores.
+static START_NS: OnceLock<u64> = OnceLock::new();
+
+/// The monotonic clock. A turn reads it about ten times, and `Instant::elapsed` takes four times the
+/// instructions.
 #[must_use]
 pub fn mono() -> Mono {
-    let start = START.get_or_init(Instant::now);
-    Mono(u64::try_from(start.elapsed().as_nanos()).unwrap_or(u64::MAX))
+    let start_ns = *START_NS.get_or_init(|| clock_ns(libc::CLOCK_MONOTONIC));
+    Mono(clock_ns(libc::CLOCK_MONOTONIC).saturating_sub(start_ns))
 }
 
 /// Reads the monotonic clock and the wall clock.
 #[must_use]
 pub fn now() -> Now {
-    let wall = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| d.as_millis() as i64);
-    Now { mono: mono(), wall: Timestamp(wall) }
+    Now { mono: mono(), wall: Timestamp((clock_ns(libc::CLOCK_REALTIME) / 1_000_000) as i64) }
 }

@@ -38,16 +38,14 @@ use crate::channels::Channels;
 use crate::files::Files;
 use crate::inbox::{Command, Inbox};
 use crate::jobs::Jobs;
-use crate::net::acceptor::Host;
 use crate::net::dialer::Dialer;
+use crate::net::load::Host;
 use crate::net::sockets::Sockets;
-use crate::observer::Observation;
+use crate::notice::Notify;
+use crate::reports::Observation;
 use crate::spin::Spin;
 use crate::stats::{Snapshot, Stats};
 use crate::stopwatch::Stopwatch;
-
-/// Receives a core's notices. See [`crate::setup::Notice`].
-pub type Notify = Arc<dyn Fn(CoreId, crate::setup::Notice) + Send + Sync>;
 
 /// Passes of the state machine per turn. Remaining events are handled in the next turn, without a sleep.
 const PASSES_MAX: usize = 8;
@@ -384,7 +382,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             let took_ns = Span::new(self.now.mono, ended).ns();
             match worker {
                 Worker::Connection(conn) => {
-                    self.sockets.account(conn).into_iter().for_each(|it| it.charge_measured(took_ns));
+                    self.sockets.account(conn).into_iter().for_each(|it| it.charge_pass(took_ns));
                 }
                 Worker::Task(Task::Requests) => {}
                 Worker::Task(_) => background_ns += took_ns,

@@ -16,8 +16,7 @@ use storage::store::StoreResult;
 use crate::backend::Bell;
 use crate::mailbox::Mailbox;
 use crate::net::transport::Transport;
-use crate::observer::PendingReport;
-use crate::stuck::LastReports;
+use crate::reports::{LastReports, PendingReport};
 
 pub enum Command {
     /// Serve this connection, whose requests could not be read before `at`.

@@ -29,8 +29,9 @@ use crate::net::limits;
 use crate::net::listeners::Listeners;
 use crate::net::rates::AddressRates;
 use crate::net::stores::Stores;
+use crate::notice::Configured;
 use crate::observer::Observer;
-use crate::setup::{Configured, CoreContext, Runtime, Setup, StartError};
+use crate::setup::{CoreContext, Runtime, Setup, StartError};
 use crate::stats::{Snapshot, Stats};
 use crate::sys;
 

@@ -11,28 +11,13 @@ use std::sync::{Arc, PoisonError};
 use broker::messages::ids::CoreId;
 use broker::node::Identity;
 use broker::node::activity::Operation;
-use broker::report::{self, Report, ReportRequest};
+use broker::report::{self, ReportRequest};
 use metadata::image::Image;
 
 use crate::inbox::{Command, Inbox};
 use crate::net::acceptor::{Controls, RejectedConnections};
-use crate::net::sockets::Traffic;
+use crate::reports::{Observation, PendingReport};
 use crate::stats::{Snapshot, Stats};
-
-/// A query on its way to a core.
-pub struct PendingReport {
-    pub request: ReportRequest,
-    /// Receives the result on the core's thread.
-    pub on_report: Box<dyn FnOnce(Observation) + Send>,
-}
-
-/// A core's result for a query.
-pub struct Observation {
-    /// The machine's report.
-    pub report: Report,
-    /// Traffic counters by listener id.
-    pub traffic: Vec<Traffic>,
-}
 
 #[derive(Clone)]
 pub struct Observer {
@@ -141,7 +126,7 @@ impl Observer {
 
     /// The stores of a Kafka or HTTP listener, if it has TLS.
     #[must_use]
-    pub fn listener_tls(&self, name: &str) -> Option<Arc<crate::ListenerTls>> {
+    pub fn listener_tls(&self, name: &str) -> Option<Arc<crate::net::stores::ListenerTls>> {
         self.tls.all().into_iter().find(|tls| tls.name == name)
     }
 

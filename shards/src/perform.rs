@@ -11,7 +11,7 @@ use broker::machine::Machine;
 use broker::messages::effect::Effect;
 use broker::messages::event::Event;
 use broker::messages::ids::{CoreId, RequesterKind, Token};
-use broker::messages::log::{LogLine, STUCK_SHARD};
+use broker::messages::log::STUCK_SHARD;
 use broker::messages::mesh::Mesh;
 use broker::messages::peer::{Peer, PeerError, PeerRequest};
 use storage::store::{ClientWait, StoreError, StoreRequest};
@@ -21,7 +21,7 @@ use crate::channels::ChannelMessage;
 use crate::event_loop::Loop;
 use crate::inbox::Command;
 use crate::net::{limits, listeners};
-use crate::setup::{Configured, Notice};
+use crate::notice::{Configured, Notice};
 
 impl<M: Machine, B: Backend> Loop<M, B> {
     /// Performs and clears the queued effects.
@@ -179,11 +179,5 @@ impl<M: Machine, B: Backend> Loop<M, B> {
 
     fn emit_notice(&self, notice: Notice) {
         (self.notify)(self.channels.me(), notice);
-    }
-}
-
-impl From<LogLine> for Notice {
-    fn from(line: LogLine) -> Self {
-        Self::Log(Box::new(line))
     }
 }

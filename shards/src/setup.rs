@@ -1,4 +1,4 @@
-//! A node's startup settings, runtime notices and startup errors.
+//! A node's startup settings and startup errors.
 
 use std::io;
 use std::net::SocketAddr;
@@ -6,19 +6,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::messages::ids::{CoreId, ListenerId};
-use broker::messages::log::{Level, LogLine};
 use broker::node::activity::DirActivity;
 use protocol::Now;
 use storage::Disk;
 
 use crate::backend::ring::{RingSize, RingUnavailable};
 use crate::cpus::{self, Layout, ThreadCpus};
-use crate::event_loop::Notify;
 use crate::files::appends::Offload;
 use crate::files::disk::distinct_devices;
 use crate::files::stalls::StallThresholds;
 use crate::net::connection_quotas::ConnectionLimits;
 use crate::net::stores::Stores;
+use crate::notice::{ListenerSetup, Notify};
 
 /// The backends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -52,21 +51,6 @@ impl Runtime {
             Self::Glommio => "glommio",
         }
     }
-}
-
-/// The settings of one listener.
-#[derive(Clone, Debug)]
-pub struct ListenerSetup {
-    pub name: String,
-    /// The host to bind; empty for all interfaces.
-    pub host: String,
-    /// The port to bind; 0 for an ephemeral port.
-    pub port: u16,
-    /// Whether connections go to the quorum's core.
-    pub for_controller: bool,
-    /// Whether the listener accepts only after a core has reported `Ready`. Until then clients wait in the
-    /// backlog.
-    pub when_ready: bool,
 }
 
 /// Tuning of the I/O layer. Only tests need to change the defaults.
@@ -229,32 +213,6 @@ pub struct CoreContext {
     pub seed: u64,
     /// The disk, for reads before the first event.
     pub disk: Arc<dyn Disk>,
-}
-
-/// The part of the broker's config that the acceptor uses.
-#[derive(Clone, Debug)]
-pub struct Configured {
-    /// The per-listener limits are in the order of `listeners`.
-    pub limits: ConnectionLimits,
-    /// The new listeners; `None` if they are unchanged.
-    pub listeners: Option<Vec<ListenerSetup>>,
-}
-
-/// A notification from a core to the rest of the process.
-#[derive(Debug)]
-pub enum Notice {
-    /// A log message.
-    Log(Box<LogLine>),
-    /// Sets the log level. It never becomes less verbose than at startup.
-    LogLevel(Level),
-    /// The broker is registered, unfenced and caught up.
-    Ready,
-    /// The broker's config has changed. The acceptor is notified too.
-    Configured(Box<Configured>),
-    /// The machine of this core has stopped.
-    Stopped,
-    /// An unrecoverable error; the process should exit with status 1.
-    Fatal(Box<str>),
 }
 
 /// Why a node did not start.

@@ -1,76 +1,129 @@
-//! The modules of `src/` are floors: each imports only those below it, so no import cycle crosses a folder.
-//! Tests are exempt, since they build their settings and command lines with the upper floors.
+//! The modules of `src/` and of `shards/src/` are floors: each imports only those below it, so no import
+//! cycle crosses a floor. Tests are exempt, since they build their settings with the upper floors.
 
 use super::{code_lines, files, is_test_module, report};
 use std::collections::BTreeMap;
 
-/// From the top down.
+/// From the top down. A floor is one or more modules; a module is on the floor of its longest listed prefix.
 const FLOORS: &[&str] = &[
     "main", "lib", "cli", "commands", "start", "node", "format", "settings", "admin", "metrics", "services",
     "view", "args", "output", "log", "os", "build", "commit",
+];
+const SHARDS_FLOORS: &[&str] = &[
+    "lib",
+    "examine",
+    "assemble remote_store pending",
+    "node",
+    "observer launch",
+    "backend::glommio perform",
+    "event_loop",
+    "stopwatch spin busy stats jobs channels",
+    "net::dialer net::acceptor",
+    "net::handshakes net::listeners net::names net::limits",
+    "setup",
+    "net::stores net::renewal",
+    "files",
+    "net",
+    "net::load",
+    "inbox",
+    "net::transport net::close_log",
+    "notice reports",
+    "net::connection_quotas net::rates",
+    "backend mailbox",
+    "files::disk files::direct files::background files::pacing files::uncached files::volume",
+    "buffers reserve workers spsc memory",
+    "sys clock",
+    "cpus sync",
 ];
 const LOOSE_FILES_COUNT_MAX: usize = 8;
 /// Tests included.
 const FOLDER_LINES_COUNT_MAX: usize = 10_000;
 
-/// The Rust files of `src/`, by their path in it.
-fn sources() -> Vec<(String, String)> {
+/// The Rust files of a folder, by their path in it.
+fn sources(folder: &str) -> Vec<(String, String)> {
     let all = files(".rs").into_iter();
     let sources =
-        Vec::from_iter(all.filter_map(|(name, text)| Some((name.strip_prefix("src/")?.into(), text))));
+        Vec::from_iter(all.filter_map(|(name, text)| Some((name.strip_prefix(folder)?.into(), text))));
     assert!(!sources.is_empty(), "the folder has moved");
     sources
 }
 
-/// The first name of each path that `rest` starts with: one path, or a group of them in braces.
-fn first_names(rest: &str) -> Vec<&str> {
-    let name_at = |at: usize| {
-        rest[at..].trim_start().split(|c: char| !c.is_alphanumeric() && c != '_' && c != '*').next()
-    };
-    let (mut names, mut depth) = (Vec::from_iter(name_at(0)), 0);
-    for (at, c) in rest.char_indices() {
+/// The paths that `rest` starts with: one path, or all of a tree with braces.
+fn paths(rest: &str) -> Vec<String> {
+    let rest = rest.trim_start();
+    let end = rest.find(|c: char| !c.is_alphanumeric() && !"_:*".contains(c)).unwrap_or(rest.len());
+    let (head, group) = rest.split_at(end);
+    if !group.starts_with('{') {
+        return Vec::from_iter((!head.is_empty()).then(|| head.to_owned()));
+    }
+    let (mut found, mut depth) = (Vec::new(), 0);
+    for (at, c) in group.char_indices() {
         depth += i32::from(c == '{') - i32::from(c == '}');
         match (c, depth) {
             (_, 0) => break,
-            ('{' | ',', 1) => names.extend(name_at(at + 1)),
+            ('{' | ',', 1) => {
+                found.extend(paths(&group[at + 1..]).iter().map(|tail| format!("{head}{tail}")))
+            }
             _ => {}
         }
     }
-    names.retain(|name| !name.is_empty());
-    names
+    found
 }
 
-fn upward_imports(path: &str, text: &str) -> Vec<String> {
-    let own = path.split(['/', '.']).next().unwrap_or_default();
-    let Some(level) = FLOORS.iter().position(|floor| *floor == own) else {
-        return vec![format!("src/{path}: `{own}` is not in FLOORS")];
+/// The level of a path's floor, and the module by which it is there.
+fn floor_of<'a>(floors: &[&'a str], path: &str) -> Option<(usize, &'a str)> {
+    let modules =
+        floors.iter().enumerate().flat_map(|(level, floor)| floor.split(' ').map(move |it| (level, it)));
+    let has =
+        |module: &str| path.strip_prefix(module).is_some_and(|it| it.is_empty() || it.starts_with("::"));
+    modules.filter(|(_, module)| has(module)).max_by_key(|(_, module)| module.len())
+}
+
+fn upward_imports(floors: &[&str], path: &str, text: &str) -> Vec<String> {
+    let module = Vec::from_iter(path.trim_end_matches(".rs").trim_end_matches("/mod").split('/'));
+    let Some((level, own)) = floor_of(floors, &module.join("::")) else {
+        return vec![format!("{path}: it is on no floor")];
     };
     let mut lines = vec![""; text.lines().count()];
     code_lines(text).for_each(|(number, code)| lines[number - 1] = code);
     let code = lines.join("\n");
-    let root_by_super = "super::".repeat(path.trim_end_matches("/mod.rs").split('/').count());
+    let starts = code.match_indices("crate::").chain(code.match_indices("super::"));
     let mut found = Vec::new();
-    for (at, root) in code.match_indices("crate::").chain(code.match_indices(&root_by_super)) {
+    for (at, _) in starts.filter(|(at, _)| !code[..*at].ends_with("::")) {
         let line = code[..at].matches('\n').count() + 1;
-        let names = first_names(&code[at + root.len()..]).into_iter();
-        for name in names.filter(|name| !FLOORS[level..].contains(name)) {
-            found.push(format!("src/{path}:{line}: `{own}` must not import `{name}`"));
+        for path_there in paths(&code[at..]) {
+            let rest = path_there.trim_start_matches("crate::").trim_start_matches("super::");
+            let kept_count = match path_there.matches("super::").count() {
+                0 => 0,
+                count => module.len().saturating_sub(count),
+            };
+            let target = [&module[..kept_count], &[rest]].concat().join("::");
+            match floor_of(floors, &target) {
+                Some((other, _)) if other >= level => {}
+                other => {
+                    let name = other.map_or(&*target, |(_, name)| name);
+                    found.push(format!("{path}:{line}: `{own}` must not import `{name}`"));
+                }
+            }
         }
     }
     found
 }
 
 #[test]
-fn a_floor_of_src_imports_only_floors_below_it() {
-    let sources = sources();
-    let product = sources.iter().filter(|(path, _)| !is_test_module(path));
-    report("imports in src/", product.flat_map(|(path, text)| upward_imports(path, text)).collect());
+fn a_floor_imports_only_floors_below_it() {
+    for (folder, floors) in [("src/", FLOORS), ("shards/src/", SHARDS_FLOORS)] {
+        let sources = sources(folder);
+        let product = sources.iter().filter(|(path, _)| !is_test_module(path));
+        let found = product.flat_map(|(path, text)| upward_imports(floors, path, text));
+        report(&format!("imports in {folder}"), found.collect());
+    }
 }
 
 #[test]
 fn an_upward_import_is_found_in_each_form() {
-    let found = upward_imports("admin/server.rs", "// crate::cli\nuse crate::settings::Settings;");
-    assert_eq!(found, ["src/admin/server.rs:2: `admin` must not import `settings`"]);
+    let found = upward_imports(FLOORS, "admin/server.rs", "// crate::cli\nuse crate::settings::Settings;");
+    assert_eq!(found, ["admin/server.rs:2: `admin` must not import `settings`"]);
     for (path, text, count) in [
         ("admin/mod.rs", "use crate::{log, view::{State, node}};\nuse crate::admin::java;", 0),
         ("admin/mod.rs", "use crate::{\n    view::{Facts, State},\n    node,\n    cli::help,\n};", 2),
@@ -83,14 +136,21 @@ fn an_upward_import_is_found_in_each_form() {
         ("view/mod.rs", "#[cfg(test)]\nmod tests {\n    use crate::settings;\n}", 0),
         ("attic/mod.rs", "", 1),
     ] {
-        assert_eq!(upward_imports(path, text).len(), count, "{path}: {text}");
+        assert_eq!(upward_imports(FLOORS, path, text).len(), count, "{path}: {text}");
+    }
+    for (path, text, count) in [
+        ("net/conn.rs", "use super::{input::Input, acceptor::Controls};", 1),
+        ("backend.rs", "use crate::files::{disk, appends::Offload};", 1),
+        ("net/sockets/moves.rs", "use super::Sockets;\nuse crate::net::load::Load;", 0),
+    ] {
+        assert_eq!(upward_imports(SHARDS_FLOORS, path, text).len(), count, "{path}: {text}");
     }
 }
 
 #[test]
 fn src_has_few_loose_files_and_no_large_folder() {
     let (mut loose, mut folders) = (Vec::new(), BTreeMap::<String, usize>::new());
-    for (path, text) in sources() {
+    for (path, text) in sources("src/") {
         match path.split_once('/') {
             Some((folder, _)) => *folders.entry(folder.into()).or_default() += text.lines().count(),
             None => loose.push(path),

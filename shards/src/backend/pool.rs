@@ -12,8 +12,8 @@
 use std::io;
 use std::sync::Arc;
 
+use super::SMALL_SIZE_MAX;
 use super::{FileOp, FileTask, gather};
-use crate::files::appends::SMALL_SIZE_MAX;
 use crate::files::disk;
 use crate::mailbox::Mailbox;
 use crate::sys;

@@ -37,7 +37,7 @@ use super::stalls::{StallThresholds, Stalls};
 use super::timing::{Place, SlowOperations};
 use super::volume::Volume;
 use super::{disk, key_of};
-use crate::backend::{Backend, FileOp, FileTask, gather};
+use crate::backend::{Backend, FileOp, FileTask, SMALL_SIZE_MAX, gather};
 use crate::sys::file::SLICES_MAX;
 
 /// Which appends go to worker threads without an inline attempt.
@@ -53,8 +53,6 @@ pub enum Offload {
 const WRITE_NS_MAX: u64 = 10_000;
 /// An append up to this size is written at once, since the call costs more than its bytes.
 const TINY_SIZE_MAX: usize = 4 << 10;
-/// An append up to this size is never cut. A slice ends at a multiple of it, so that it fills large folios.
-pub const SMALL_SIZE_MAX: usize = 64 << 10;
 /// A turn's allowance for small appends, and for large ones, while other clients may be waiting. On ext4 it
 /// takes 38 µs, and a mebibyte in such slices takes 12 % more CPU than in one call.
 const CONTENDED_ALLOWANCE: usize = 128 << 10;
@@ -460,12 +458,20 @@ impl Appends {
         size_max: usize,
         io: &mut Io<'_, B>,
     ) -> io::Result<usize> {
-        let mut slices = [IoSlice::new(&[]); SLICES_MAX];
+        // Most writes have one buffer, and filling all slices would cost more than the rest of this function.
+        let (mut one, mut many);
+        let slices: &mut [IoSlice<'_>] = if matches!(group, [only] if only.buffers.len() == 1) {
+            one = [IoSlice::new(&[])];
+            &mut one
+        } else {
+            many = [IoSlice::new(&[]); SLICES_MAX];
+            &mut many
+        };
         let (mut count, mut left) = (0, size_max);
         for append in group {
             count += gather(&append.buffers, append.done, left, &mut slices[count..]);
             left = left.saturating_sub(append.size - append.done);
-            if count == SLICES_MAX {
+            if count == slices.len() {
                 break;
             }
         }

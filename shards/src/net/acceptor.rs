@@ -13,7 +13,7 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -24,59 +24,20 @@ use protocol::Mono;
 
 use crate::backend::Bell;
 use crate::clock;
-use crate::event_loop::Notify;
-use crate::inbox::{Command, Inbox};
+use crate::inbox::Command;
 use crate::net::close_log::CloseLog;
 use crate::net::connection_quotas::{Gate, ListenerLimits, Quotas, Verdict};
 use crate::net::handshakes::{Accepted, HandshakeThreads, Handshakes};
 use crate::net::limits;
 use crate::net::listeners::Listeners;
+use crate::net::load::Host;
 use crate::net::names::{self, Names};
 use crate::net::rates::AddressRates;
 use crate::net::sockets::Releases;
 use crate::net::stores::{SecuredListener, Stores};
-use crate::setup::{Configured, ListenerSetup, StartError};
-use crate::stuck::OpenSockets;
+use crate::notice::{Configured, ListenerSetup, Notify};
+use crate::setup::StartError;
 use crate::sys;
-
-/// The acceptor's handle to a core.
-#[derive(Clone)]
-pub struct Host {
-    /// Receives the accepted connections.
-    pub inbox: Arc<Inbox>,
-    pub load: Arc<Load>,
-}
-
-/// A core's connection counts. The acceptor increments them on assignment, and the core decrements them on
-/// close.
-#[derive(Default)]
-pub struct Load {
-    connections: AtomicU32,
-    /// The connections that are not on the inter-broker listener.
-    clients: AtomicU32,
-    pub sockets: OpenSockets,
-}
-
-impl Load {
-    /// A connection was handed to the core, or has moved there.
-    pub fn joined(&self, is_client: bool) {
-        self.connections.fetch_add(1, Ordering::Relaxed);
-        self.clients.fetch_add(u32::from(is_client), Ordering::Relaxed);
-    }
-
-    /// A new connection goes to the core that ranks lowest. Other brokers' connections do not keep a client
-    /// away, since they move on to the shards of their partitions.
-    fn rank(&self, is_client: bool) -> (u32, u32) {
-        let clients = if is_client { self.clients.load(Ordering::Relaxed) } else { 0 };
-        (clients, self.connections.load(Ordering::Relaxed))
-    }
-
-    /// A connection has ended, or has moved away.
-    pub fn left(&self, is_client: bool) {
-        self.connections.fetch_sub(1, Ordering::Relaxed);
-        self.clients.fetch_sub(u32::from(is_client), Ordering::Relaxed);
-    }
-}
 
 /// State through which other threads control the acceptor.
 pub struct Controls {
@@ -533,11 +494,7 @@ fn evict(hosts: &[Host], count: u32, spared: Option<ListenerId>) -> u32 {
     if count == 0 {
         return 0;
     }
-    let evictable = |Host { load, .. }: &Host| {
-        let count = if spared.is_some() { &load.clients } else { &load.connections };
-        count.load(Ordering::Relaxed)
-    };
-    let mut left: Vec<u32> = hosts.iter().map(evictable).collect();
+    let mut left: Vec<u32> = hosts.iter().map(|host| host.load.count(spared.is_some())).collect();
     for evicted_count in 0..count {
         let Some((index, most)) = left.iter_mut().enumerate().max_by_key(|(_, left)| **left) else {
             return evicted_count;

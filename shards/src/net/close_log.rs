@@ -12,7 +12,7 @@ use protocol::Mono;
 use protocol::logging::Window;
 
 use crate::clock;
-use crate::event_loop::Notify;
+use crate::notice::Notify;
 
 const WINDOW_MS: i64 = 10_000;
 /// A TLS error can contain a client's text. Beyond this many reasons, new ones share a limit.

@@ -16,12 +16,12 @@ use broker::messages::ids::{CoreId, Token};
 use broker::messages::log::{Level, LogLine};
 use broker::messages::peer::{Address, DialError, LinkKind};
 
-use crate::event_loop::Notify;
 use crate::inbox::{Command, Inbox};
 use crate::net::handshakes::interest;
 use crate::net::hosts::{HOSTS, Resolved};
 use crate::net::stores::{ListenerTls, Stores};
 use crate::net::transport::Transport;
+use crate::notice::Notify;
 use crate::sys;
 
 /// Connection attempts in flight per core.

@@ -18,12 +18,13 @@ use broker::messages::ids::ListenerId;
 use tls::{Context, Session};
 
 use super::conn::LISTENER_CLOSED;
-use super::stores::{ListenerTls, lock};
+use super::stores::ListenerTls;
 use super::transport::Transport;
 use crate::backend::Bell;
 use crate::inbox::Command;
-use crate::net::acceptor::Host;
+use crate::net::load::Host;
 use crate::net::sockets::Releases;
+use crate::sys::thread::lock;
 use crate::{clock, sys};
 
 const PENDING_COUNT_MAX: usize = 1024;

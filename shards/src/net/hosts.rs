@@ -13,7 +13,7 @@ use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::{Arc, Mutex, Weak, mpsc};
 use std::time::Duration;
 
-use super::stores::lock;
+use crate::sys::thread::lock;
 
 /// A name server that is down makes a lookup take ten seconds or more.
 const LOOKUP_WAIT: Duration = Duration::from_secs(1);

@@ -14,15 +14,12 @@ use bytes::Buf;
 
 use super::conn::Ended;
 use super::schedule::{Grant, Work};
-use super::transport::{Arrived, Transport};
+use super::transport::{Arrived, RECEIVE_SIZE_MAX, Transport};
 use crate::backend::Backend;
 use crate::buffers::{Buffer, Buffers, LARGE_KEPT_SIZE_MAX};
 
 /// The initial receive buffer size.
 pub const RECEIVE_SIZE_MIN: usize = 16 << 10;
-/// The most bytes read from one connection per turn, whatever its grant. The same limit applies to the frames
-/// delivered per turn, and only the last one may exceed it.
-pub const RECEIVE_SIZE_MAX: usize = 256 << 10;
 /// The largest allocation for a frame of which little has been received.
 pub const FRAME_ALLOCATION_MAX: usize = 1 << 20;
 /// The initial limit of frames delivered per turn.

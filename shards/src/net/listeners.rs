@@ -15,7 +15,8 @@ use metadata::config::relations::NodeConfig;
 use metadata::config::static_config::StaticConfig;
 
 use crate::net::names::{self, Find};
-use crate::setup::{ListenerSetup, Setup, StartError};
+use crate::notice::ListenerSetup;
+use crate::setup::{Setup, StartError};
 use crate::sys;
 
 /// The acceptor's state for one listener.

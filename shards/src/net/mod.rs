@@ -10,6 +10,7 @@ mod hosts;
 pub mod input;
 pub mod limits;
 pub mod listeners;
+pub mod load;
 pub mod names;
 pub mod output;
 pub mod rates;

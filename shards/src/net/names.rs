@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, TryRecvError};
 
 use crate::backend::Bell;
-use crate::setup::Configured;
+use crate::notice::Configured;
 
 /// Resolves a host to an address with port 0.
 pub type Find = fn(&str) -> io::Result<SocketAddr>;

@@ -29,7 +29,7 @@ const CHECKED_SIZE_MAX: usize = 4 << 20;
 /// each record range that is served from the in-memory log tail.
 const SEND_SLICES_MAX: usize = 1024;
 /// A queue of at most this many pieces has its slices on the stack.
-const SEND_SLICES_FEW: usize = 64;
+const SEND_SLICES_FEW: usize = 8;
 /// Bytes encrypted at once: four TLS records. A stalled client pins this much memory.
 const ENCRYPTED_SIZE_MAX: usize = 64 << 10;
 /// The last chunk may hold one more record, so that a short tail needs no separate read and send.

@@ -29,10 +29,9 @@ use metadata::config::sasl::SaslConfig;
 use metadata::config::static_config::StaticConfig;
 use tls::{Context, Settings};
 
-use super::stores::{
-    HttpsListener, ListenerTls, Published, REMOTE_LOG_CLIENT, Resolve, SecuredListener, lock,
-};
-use crate::event_loop::Notify;
+use super::stores::{HttpsListener, ListenerTls, Published, REMOTE_LOG_CLIENT, Resolve, SecuredListener};
+use crate::notice::Notify;
+use crate::sys::thread::lock;
 
 /// How often the files are checked, and a config provider or a listener that has failed is retried.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);

@@ -31,15 +31,16 @@ use storage::FileRef;
 
 use crate::backend::{Backend, Bell, Readiness, WatchKey};
 use crate::buffers::Buffers;
-use crate::net::acceptor::Load;
 use crate::net::close_log::CloseLog;
 use crate::net::conn::{Conn, Ended, UNWATCHED};
 use crate::net::input::Received;
+use crate::net::load::Load;
 use crate::net::output::{FileLoad, Flushed};
 use crate::net::schedule::{Account, Direction, Grant, Schedule, Work};
 use crate::net::table::Table;
 use crate::net::timing::SocketTiming;
 use crate::net::transport::Transport;
+use crate::reports::Traffic;
 pub use moves::Moving;
 use pressure::Pressure;
 
@@ -85,22 +86,6 @@ impl Releases {
         self.waits.store(waits, Ordering::SeqCst);
         into.append(&mut self.list.lock().unwrap_or_else(PoisonError::into_inner));
     }
-}
-
-/// A listener's traffic counters.
-#[derive(Clone, Copy, Default, Debug)]
-pub struct Traffic {
-    /// Connections that were opened.
-    pub opened: u64,
-    /// Connections that were closed.
-    pub closed: u64,
-    /// Connections that came from other shards, and that left for them.
-    pub moved_in: u64,
-    pub moved_out: u64,
-    /// Bytes from clients.
-    pub received: u64,
-    /// Bytes to clients.
-    pub sent: u64,
 }
 
 /// The connections of a core.
@@ -152,6 +137,8 @@ const UNSENT_SIZE_MAX: usize = 256 << 10;
 /// The lower limit while the send buffer is full, so that small unread responses do not add up over many
 /// connections.
 const UNSENT_BLOCKED_SIZE_MAX: usize = 32 << 10;
+/// Copying this many shared bytes costs less than a slice of their own, here and in the kernel.
+const COPIED_SIZE_MAX: usize = 2 << 10;
 /// Reading also pauses above this many queued pieces of any size.
 const UNSENT_PIECES_MAX: usize = 256;
 /// How long a connection that is to be closed may take to send its last bytes.
@@ -381,10 +368,12 @@ impl Sockets {
 
     /// Queues shared bytes to be sent.
     pub fn queue_shared(&mut self, id: ConnId, bytes: Bytes, now: Mono) {
-        if let Some(conn) = self.table.get(id) {
-            conn.output.queue_shared(bytes);
-            on_queued(conn, now, &mut self.to_flush);
+        let Some(conn) = self.table.get(id) else { return };
+        if bytes.len() <= COPIED_SIZE_MAX && conn.output.size() < UNSENT_BLOCKED_SIZE_MAX {
+            return self.queue_copy(id, &bytes, now);
         }
+        conn.output.queue_shared(bytes);
+        on_queued(conn, now, &mut self.to_flush);
     }
 
     /// Queues a range of a file to be sent.

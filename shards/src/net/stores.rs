@@ -7,7 +7,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{self, Sender};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
 
 use broker::messages::ids::CoreId;
@@ -24,7 +24,8 @@ use tls::Context;
 use super::close_log::Reasons;
 use super::renewal::{self, Renewal};
 use crate::backend::Bell;
-use crate::event_loop::Notify;
+use crate::notice::Notify;
+use crate::sys::thread::lock;
 
 /// Failed handshakes logged per listener and reason in ten seconds.
 const LOGGED_COUNT_MAX: u64 = 10;
@@ -265,8 +266,4 @@ impl ListenerTls {
             );
         }
     }
-}
-
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -10,9 +10,11 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use bytes::BytesMut;
 use tls::Session;
 
-use super::input::RECEIVE_SIZE_MAX;
 use crate::backend::Backend;
 
+/// The most bytes read from one connection per turn, whatever its grant. The same limit applies to the frames
+/// delivered per turn, and only the last one may exceed it.
+pub const RECEIVE_SIZE_MAX: usize = 256 << 10;
 /// The minimum read size of a TLS connection: a whole record, even if the caller's buffer is smaller.
 const RECORD_SIZE_MAX: usize = 17 << 10;
 /// The cost of a receive that TLS has deferred because of a KeyUpdate flood. It equals that of the largest

@@ -2,8 +2,14 @@
 
 use std::mem;
 use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::cpus::{self, NUMBERS_END, Usable};
+
+/// Ignores poisoning, since a panic ends the process.
+pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// Lowers the priority of the calling thread; on Linux niceness belongs to the thread.
 pub fn set_low_priority(nice: i32) {
@@ -190,11 +196,17 @@ fn resource_usage() -> libc::rusage {
 
 /// The CPU time of the calling thread.
 pub fn cpu_time() -> std::time::Duration {
+    std::time::Duration::from_nanos(clock_ns(libc::CLOCK_THREAD_CPUTIME_ID))
+}
+
+/// Reads one of the kernel's clocks. A time before 1970 counts as 0.
+#[inline]
+pub fn clock_ns(clock: libc::clockid_t) -> u64 {
     // SAFETY: an all-zero timespec is valid.
     let mut time: libc::timespec = unsafe { mem::zeroed() };
     // SAFETY: the kernel fills one timespec.
-    unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &raw mut time) };
-    std::time::Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+    unsafe { libc::clock_gettime(clock, &raw mut time) };
+    u64::try_from(time.tv_sec).map_or(0, |seconds| seconds.wrapping_mul(1_000_000_000) + time.tv_nsec as u64)
 }
 
 /// Raises the soft limit of open descriptors to the hard limit, and returns the resulting limit.

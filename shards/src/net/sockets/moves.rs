@@ -15,8 +15,8 @@ use protocol::Mono;
 
 use super::Sockets;
 use crate::backend::{Backend, WatchKey};
-use crate::net::acceptor::Load;
 use crate::net::conn::{Conn, Ended};
+use crate::net::load::Load;
 
 /// Undelivered input is copied, so a connection that has buffered more stays where it is.
 const INPUT_SIZE_MAX: usize = 2 << 20;

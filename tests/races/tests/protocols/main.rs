@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering::{Acquire, Release};
 
 use loom::sync::atomic::AtomicBool;
 use protocol::{BrokerId, LeaderEpoch, Mono, Offset, PartitionIndex, Uuid};
-use races::idle::{EndState, IdleKey, IdleSnapshot, StaleCounts};
+use races::idle::{EndState, IdleSnapshot, StaleCounts};
 use races::ids::{CoreId, PartitionKey};
 use races::seqlock::SeqLock;
 use races::share_session::{Holder, ShardStatus, SharedSession};
@@ -24,17 +24,13 @@ const EARLIER: i32 = 100;
 const SHARD: CoreId = CoreId(0);
 const NOW: Mono = Mono(1_000_000_000);
 
-fn key(index: i32) -> IdleKey {
-    let partition = PartitionKey { topic: Uuid::ZERO, partition: PartitionIndex(index) };
-    IdleKey { partition, is_for_followers: false }
+fn key(index: i32) -> PartitionKey {
+    PartitionKey { topic: Uuid::ZERO, partition: PartitionIndex(index) }
 }
 
 fn snapshot(index: i32) -> IdleSnapshot {
     let (leader_epoch, at) = (LeaderEpoch(0), Offset::ZERO);
-    IdleSnapshot::new(
-        key(index),
-        EndState { leader_epoch, is_leader: true, log_start: at, lso: at, hw: at, end: at },
-    )
+    IdleSnapshot::new(key(index), EndState { leader_epoch, is_leader: true, log_start: at, lso: at, hw: at })
 }
 
 /// Notifications for `count` partitions from `EARLIER` on.

@@ -1,25 +1,42 @@
-//! Acts for a shard whose thread is stuck: closes connections, and responds to the admin server's queries.
-//!
-//! The watchdog of the `broker` crate decides that a shard is stuck. The shard itself only keeps the lists
-//! below current, once per connection and once per query.
+//! The admin server's queries to a core, and their results. While a shard is stuck, its last results stand in
+//! for new ones.
 
-use std::net::SocketAddr;
-use std::os::fd::{AsRawFd, OwnedFd, RawFd};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
-use broker::messages::usage::{Handover, Usage};
 use broker::metrics::TopicCounts;
 use broker::report::{CoreReport, Report, ReportRequest};
 use protocol::Map;
 
-use crate::net::sockets::Traffic;
-use crate::observer::{Observation, PendingReport};
-use crate::sys;
+/// A query on its way to a core.
+pub struct PendingReport {
+    pub request: ReportRequest,
+    /// Receives the result on the core's thread.
+    pub on_report: Box<dyn FnOnce(Observation) + Send>,
+}
 
-/// The accepted sockets of a shard, and those that are moving to it. A socket is removed before it is closed
-/// or moves on, so no descriptor here can have been reused.
-#[derive(Default)]
-pub struct OpenSockets(Mutex<Map<RawFd, (SocketAddr, Arc<Usage>)>>);
+/// A core's result for a query.
+pub struct Observation {
+    /// The machine's report.
+    pub report: Report,
+    /// Traffic counters by listener id.
+    pub traffic: Vec<Traffic>,
+}
+
+/// A listener's traffic counters.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct Traffic {
+    /// Connections that were opened.
+    pub opened: u64,
+    /// Connections that were closed.
+    pub closed: u64,
+    /// Connections that came from other shards, and that left for them.
+    pub moved_in: u64,
+    pub moved_out: u64,
+    /// Bytes from clients.
+    pub received: u64,
+    /// Bytes to clients.
+    pub sent: u64,
+}
 
 /// The counters that a core has last reported. Without them the node's sums would fall while it is stuck.
 #[derive(Default)]
@@ -35,31 +52,9 @@ struct Reported {
 
 type TopicsSlice = (Vec<(Option<Arc<str>>, TopicCounts)>, Option<usize>);
 
-impl OpenSockets {
-    pub fn insert(&self, socket: &OwnedFd, client: SocketAddr, usage: Arc<Usage>) {
-        lock(&self.0).insert(socket.as_raw_fd(), (client, usage));
-    }
-
-    pub fn get(&self, socket: &OwnedFd) -> Option<Arc<Usage>> {
-        lock(&self.0).get(&socket.as_raw_fd()).map(|(_, usage)| Arc::clone(usage))
-    }
-
-    pub fn remove(&self, socket: &OwnedFd) {
-        lock(&self.0).remove(&socket.as_raw_fd());
-    }
-
-    /// Disconnects the clients that are better off elsewhere, and returns them. The shard closes the
-    /// descriptors when it runs again.
-    pub fn shut_down(&self, handover: &Handover) -> Vec<SocketAddr> {
-        let mut sockets = lock(&self.0);
-        let cut = sockets.extract_if(|_, (_, usage)| handover.maybe_cut(usage));
-        cut.inspect(|(fd, _)| sys::net::shut_down(*fd)).map(|(_, (client, _))| client).collect()
-    }
-}
-
 impl LastReports {
     pub fn record(&self, request: &ReportRequest, report: &Report, traffic: &[Traffic]) {
-        let mut last = lock(&self.0);
+        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match (request, report) {
             (_, Report::Core(core)) => (last.core, last.traffic) = (Some(core.clone()), traffic.to_vec()),
             (ReportRequest::Topics(from), Report::Topics { rows, next }) => {
@@ -71,7 +66,7 @@ impl LastReports {
 
     /// Responds with the last counters, and without partitions, groups or clients. Other queries fail.
     pub fn respond(&self, query: PendingReport, is_live: bool) {
-        let last = lock(&self.0);
+        let last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let report = match (&query.request, &last.core) {
             (ReportRequest::Alive, _) if is_live => Report::Alive,
             (ReportRequest::Core, Some(core)) => Report::Core(core.clone()),
@@ -89,8 +84,4 @@ impl LastReports {
         };
         (query.on_report)(Observation { report, traffic: last.traffic.clone() });
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
