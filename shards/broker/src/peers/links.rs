@@ -58,13 +58,15 @@ struct Route {
 pub struct Links {
     links: BTreeMap<Route, Link>,
     routes: Map<ConnId, Option<Route>>,
+    /// Empty between passes.
+    taken: Vec<Effect>,
     /// No link has an earlier deadline.
     deadline: Mono,
 }
 
 impl Default for Links {
     fn default() -> Self {
-        Self { links: BTreeMap::new(), routes: Map::default(), deadline: Mono::NEVER }
+        Self { links: BTreeMap::new(), routes: Map::default(), taken: Vec::new(), deadline: Mono::NEVER }
     }
 }
 
@@ -186,9 +188,9 @@ impl Links {
     }
 
     fn take_requests(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
-        let requests: Vec<Effect> =
-            effects.list.extract_if(.., |effect| is_for_another_node(effect)).collect();
-        for effect in requests {
+        let mut requests = std::mem::take(&mut self.taken);
+        requests.extend(effects.list.extract_if(.., |effect| is_for_another_node(effect)));
+        for effect in requests.drain(..) {
             let Effect::PeerRequest { token, peer, request } = effect else { continue };
             let to = match peer {
                 Peer::Broker(id) => broker(node, id).map(|(epoch, at)| (Remote::Broker(id, epoch), at)),
@@ -200,6 +202,7 @@ impl Links {
             };
             self.call(now, node, to, (node.core, token), request, effects);
         }
+        self.taken = requests;
     }
 
     fn call(

@@ -33,7 +33,8 @@ pub fn send<'m, Q: Request<'m>>(
     client: Option<&Client>,
     effects: &mut Effects,
 ) -> Result<Token, EncodeError> {
-    let mut body = Vec::new();
+    // A follower's fetch of a few partitions then allocates once.
+    let mut body = Vec::with_capacity(512);
     request.encode(&mut body, Q::MAX_VERSION)?;
     let request = PeerRequest {
         key: Q::KEY.code(),

@@ -74,10 +74,16 @@ pub fn put_request(
 ) -> Option<Sent> {
     let key = ApiKey::try_from(request.key).ok()?;
     let sent = Sent { key, version: versions.newest_up_to(key, request.version)?, correlation_id };
-    let body = convert(key, Side::Request, request.body.clone(), request.version, sent.version)?;
+    let converted;
+    let body = if sent.version == request.version {
+        &request.body
+    } else {
+        converted = convert(key, Side::Request, request.body.clone(), request.version, sent.version)?;
+        &converted
+    };
     match &request.client {
-        Some(client) => sent.envelope().put_frame(out, client_id, &wrap(sent, client, &body)?)?,
-        None => sent.put_frame(out, client_id, &body)?,
+        Some(client) => sent.envelope().put_frame(out, client_id, &wrap(sent, client, body)?)?,
+        None => sent.put_frame(out, client_id, body)?,
     }
     Some(sent)
 }

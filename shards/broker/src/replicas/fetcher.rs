@@ -16,7 +16,7 @@ use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, L
 use protocol::client::offset_for_leader_epoch::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
-use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Offset, PartitionIndex, Request};
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Offset, PartitionIndex, Request, Set};
 use storage::names::DirName;
 
 use super::pace::Pace;
@@ -71,14 +71,14 @@ pub(super) struct Fetcher {
     moving: Vec<(PartitionKey, PartitionState)>,
     partitions: Map<PartitionKey, PartitionState>,
     session: Session,
-    /// Partitions to check before the next fetch, including removed ones.
-    dirty: BTreeSet<PartitionKey>,
+    /// Partitions to check before the next fetch: those with `is_dirty`, and removed ones.
+    dirty: Vec<PartitionKey>,
     /// Partitions that are not fetched until they are marked dirty.
     paused: BTreeSet<PartitionKey>,
     /// Partitions that are not fetched until the given time.
     backing_off: BTreeSet<(Mono, PartitionKey)>,
     /// The next fetch waits for the writes of these partitions, until `append_deadline`.
-    writing: BTreeSet<PartitionKey>,
+    writing: Set<PartitionKey>,
     append_deadline: Mono,
     /// For the next ListOffsets.
     out_of_range: BTreeMap<PartitionKey, (Position, OffsetSpec)>,
@@ -95,6 +95,7 @@ pub(super) struct Fetcher {
 
 #[derive(Default)]
 struct PartitionState {
+    is_dirty: bool,
     backoff: Backoff,
     /// The position of the last fetch. A new leader epoch ends the backoff.
     sent: Option<Position>,
@@ -103,6 +104,14 @@ struct PartitionState {
     /// The leader's high watermark, if the last fetch began below it.
     behind_hw: Option<i64>,
     weight: Weight,
+}
+
+impl PartitionState {
+    fn mark_dirty(&mut self, key: PartitionKey, dirty: &mut Vec<PartitionKey>) {
+        if !std::mem::replace(&mut self.is_dirty, true) {
+            dirty.push(key);
+        }
+    }
 }
 
 enum SentRequest {
@@ -120,6 +129,14 @@ enum OffsetSpec {
     PendingUpload(Offset),
 }
 
+/// Whether a response without records changes only the high watermark of the position that was `sent`.
+fn has_only_newer_hw(entry: &PartitionData<'_>, sent: &Position) -> bool {
+    entry.high_watermark > sent.hw.0
+        && entry.log_start_offset <= sent.log_start.0
+        && entry.diverging_epoch.epoch < 0
+        && entry.hole_end <= sent.offset.0
+}
+
 impl Fetcher {
     pub fn new(leader: BrokerId, purpose: Purpose) -> Self {
         Self {
@@ -130,10 +147,10 @@ impl Fetcher {
             moving: Vec::new(),
             partitions: Map::default(),
             session: Session::default(),
-            dirty: BTreeSet::new(),
+            dirty: Vec::new(),
             paused: BTreeSet::new(),
             backing_off: BTreeSet::new(),
-            writing: BTreeSet::new(),
+            writing: Set::default(),
             append_deadline: Mono(0),
             out_of_range: BTreeMap::new(),
             boundaries: BTreeMap::new(),
@@ -150,17 +167,17 @@ impl Fetcher {
         if let (Purpose::CatchUp(pace), true) = (&mut self.purpose, self.partitions.is_empty()) {
             *pace = Pace::default();
         }
-        self.partitions.entry(key).or_insert_with(|| {
+        let state = self.partitions.entry(key).or_insert_with(|| {
             // A broker that has just become a leader is alive.
             self.backoff = Backoff::default();
             PartitionState::default()
         });
-        self.dirty.insert(key);
+        state.mark_dirty(key, &mut self.dirty);
     }
 
     pub fn remove(&mut self, key: PartitionKey) {
         self.partitions.remove(&key);
-        self.dirty.insert(key);
+        self.dirty.push(key);
     }
 
     pub fn has(&self, key: PartitionKey) -> bool {
@@ -179,8 +196,8 @@ impl Fetcher {
         let has_any = !self.moving.is_empty();
         for (key, state) in self.moving.drain(..) {
             sibling.backoff = Backoff::default();
-            sibling.partitions.insert(key, state);
-            sibling.dirty.insert(key);
+            sibling.partitions.insert(key, PartitionState { is_dirty: true, ..state });
+            sibling.dirty.push(key);
         }
         has_any
     }
@@ -233,11 +250,14 @@ impl Fetcher {
 
     /// Sends the next request if possible. Returns when to call again, or `None` if an event will trigger
     /// that.
+    #[inline]
     pub fn maybe_send(&mut self, turn: &mut Turn<'_>, wait_ms_max: i64, sibling: Sibling) -> Option<Mono> {
+        let is_idle = self.in_flight.is_some() || (self.partitions.is_empty() && self.dirty.is_empty());
+        if is_idle { None } else { self.send_next(turn, wait_ms_max, sibling) }
+    }
+
+    fn send_next(&mut self, turn: &mut Turn<'_>, wait_ms_max: i64, sibling: Sibling) -> Option<Mono> {
         let now = turn.now.mono;
-        if self.in_flight.is_some() || (self.partitions.is_empty() && self.dirty.is_empty()) {
-            return None;
-        }
         self.may_wait = false;
         if now < self.backoff.until {
             return Some(self.backoff.until);
@@ -256,10 +276,9 @@ impl Fetcher {
         if sibling != Sibling::Waiting {
             self.dirty.extend(&self.misplaced);
         }
-        while let Some(key) = self.dirty.pop_first() {
-            let position = self.next_position(turn, key, sibling);
-            self.session.set(key, position);
-        }
+        let mut dirty = std::mem::take(&mut self.dirty);
+        dirty.drain(..).for_each(|key| self.update_position(turn, key, sibling));
+        self.dirty = dirty;
         if !self.writing.is_empty() && now < self.append_deadline {
             return Some(self.append_deadline);
         }
@@ -270,7 +289,12 @@ impl Fetcher {
             }
             Purpose::Tail | Purpose::Bulk => i32::MAX,
         };
-        self.paused.append(&mut self.writing);
+        if !self.writing.is_empty() {
+            for key in self.writing.drain() {
+                self.paused.insert(key);
+                self.session.set(key, None);
+            }
+        }
         // Partitions cannot be added to a fetch that waits on the leader, so its wait is shortened while any
         // are omitted.
         let backoff_end = self.backing_off.first().map(|(until, _)| *until);
@@ -321,18 +345,16 @@ impl Fetcher {
         }
     }
 
-    /// `None` if the partition is left out of the next fetch.
-    fn next_position(
-        &mut self,
-        turn: &mut Turn<'_>,
-        key: PartitionKey,
-        sibling: Sibling,
-    ) -> Option<Position> {
+    /// Gives the session a partition's position for the next fetch, or takes the partition out of it.
+    fn update_position(&mut self, turn: &mut Turn<'_>, key: PartitionKey, sibling: Sibling) {
         let now = turn.now.mono;
         let was_paused = self.paused.remove(&key);
-        self.writing.remove(&key);
+        if !self.writing.is_empty() {
+            self.writing.remove(&key);
+        }
         let was_misplaced = self.misplaced.remove(&key);
-        let state = self.partitions.get_mut(&key)?;
+        let Some(state) = self.partitions.get_mut(&key) else { return self.session.set(key, None) };
+        state.is_dirty = false;
         // Only a response shows that a replica is behind, and the catch-up fetcher may have had none yet.
         let may_be_behind = state.behind_hw.is_some() || matches!(self.purpose, Purpose::CatchUp(_));
         let is_catching_up = may_be_behind && turn.partitions.is_catching_up(now, key);
@@ -345,7 +367,7 @@ impl Fetcher {
         if must_leave {
             self.partitions.remove(&key);
             self.leaving.push(key);
-            return None;
+            return self.session.set(key, None);
         }
         match turn.partitions.readiness(turn.now, turn.node, key) {
             Readiness::Ready(position) => {
@@ -364,13 +386,15 @@ impl Fetcher {
                 }
                 if state.backoff.until <= now {
                     let is_heavy = state.weight.is_heavy(now) && !is_catching_up;
-                    return self.keeps(key, is_heavy, sibling).then_some(position);
+                    let position = self.keeps(key, is_heavy, sibling).then_some(position);
+                    return self.session.set(key, position);
                 }
                 self.backing_off.insert((state.backoff.until, key))
             }
             Readiness::Writing if !was_paused => {
                 self.misplaced.extend(was_misplaced.then_some(key));
-                self.writing.insert(key)
+                self.writing.insert(key);
+                return;
             }
             Readiness::Writing | Readiness::Paused => self.paused.insert(key),
             Readiness::Throttled(wait_ms) => {
@@ -380,7 +404,7 @@ impl Fetcher {
                 self.backing_off.insert((state.backoff.until, key))
             }
         };
-        None
+        self.session.set(key, None);
     }
 
     /// Whether a partition that is ready is fetched here, and not by the sibling.
@@ -427,7 +451,6 @@ impl Fetcher {
                 else {
                     continue;
                 };
-                self.dirty.insert(key);
                 if let Some(size @ 1..) = entry.records.as_ref().map(|records| records.len()) {
                     let size_max = turn.node.identity.config.fixed.replica_fetch_response_max_bytes;
                     state.weight.on_records(now, size, size_max.max(0) as usize);
@@ -441,51 +464,43 @@ impl Fetcher {
                         allowed_at.max(turn.node.charge_background(now, dir, Background::CatchUp, size));
                 }
                 state.behind_hw = Some(entry.high_watermark).filter(|hw| sent.offset.0 < *hw);
+                let error = error_of(entry.error_code);
                 // The leader has a hole where this follower compares the logs to repair its own.
-                let is_hole = |error| {
-                    matches!(error, ErrorCode::CorruptMessage | ErrorCode::KafkaStorageError)
-                        && sent.hw == Offset::NONE
-                        && entry.high_watermark >= 0
-                };
-                match error_of(entry.error_code) {
-                    error if error == ErrorCode::None || is_hole(error) => {
-                        match turn.partitions.replicate(
-                            turn.now,
-                            turn.node,
-                            key,
-                            &sent,
-                            entry,
-                            body,
-                            turn.effects,
-                        ) {
-                            Ok(()) if has_records(entry) => {
-                                (state.was_served, self.session.last_served) = (true, Some(key));
-                            }
-                            Ok(()) => state.backoff = Backoff::default(),
-                            // Others have filled the response. A back-off would put it behind them again.
-                            Err(ReplicationFailure::Retry)
-                                if has_any_records
-                                    && !has_records(entry)
-                                    && error == ErrorCode::None
-                                    && state.behind_hw.is_some() => {}
-                            Err(ReplicationFailure::Retry) => self.back_off(turn, key, ErrorCode::None),
-                            Err(ReplicationFailure::Corrupt) => {
-                                self.back_off(turn, key, ErrorCode::CorruptMessage)
-                            }
-                        }
+                let is_hole = matches!(error, ErrorCode::CorruptMessage | ErrorCode::KafkaStorageError)
+                    && sent.hw == Offset::NONE
+                    && entry.high_watermark >= 0;
+                if error != ErrorCode::None && !is_hole {
+                    state.mark_dirty(key, &mut self.dirty);
+                    self.on_error(turn, key, sent, entry);
+                    continue;
+                }
+                let result =
+                    turn.partitions.replicate(turn.now, turn.node, key, &sent, entry, body, turn.effects);
+                // The position of a follower at the log end is next needed when its write is done.
+                let is_at_end = result.is_ok()
+                    && sent.hw != Offset::NONE
+                    && state.behind_hw.is_none()
+                    && !matches!(self.purpose, Purpose::CatchUp(_));
+                if is_at_end && has_records(entry) && turn.partitions.is_writing(key) {
+                    self.writing.insert(key);
+                } else if is_at_end && !has_records(entry) && has_only_newer_hw(entry, &sent) {
+                    self.session.on_high_watermark(key, Offset(entry.high_watermark));
+                } else {
+                    state.mark_dirty(key, &mut self.dirty);
+                }
+                match result {
+                    Ok(()) if has_records(entry) => {
+                        (state.was_served, self.session.last_served) = (true, Some(key));
                     }
-                    ErrorCode::OffsetOutOfRange => {
-                        _ = self.out_of_range.insert(key, (sent, OffsetSpec::Start))
-                    }
-                    ErrorCode::OffsetMovedToTieredStorage if entry.log_start_offset >= 0 => {
-                        turn.partitions.on_moved_to_tiered(key, Offset(entry.high_watermark));
-                        let wanted = match turn.partitions.starts_at_last_tiered(turn.node, key) {
-                            true => OffsetSpec::PendingUpload(Offset(entry.log_start_offset)),
-                            false => OffsetSpec::LocalStart(Offset(entry.log_start_offset)),
-                        };
-                        self.out_of_range.insert(key, (sent, wanted));
-                    }
-                    error => self.back_off(turn, key, error),
+                    Ok(()) => state.backoff = Backoff::default(),
+                    // Others have filled the response. A back-off would put it behind them again.
+                    Err(ReplicationFailure::Retry)
+                        if has_any_records
+                            && !has_records(entry)
+                            && !is_hole
+                            && state.behind_hw.is_some() => {}
+                    Err(ReplicationFailure::Retry) => self.back_off(turn, key, ErrorCode::None),
+                    Err(ReplicationFailure::Corrupt) => self.back_off(turn, key, ErrorCode::CorruptMessage),
                 }
             }
         }
@@ -499,6 +514,27 @@ impl Fetcher {
             Purpose::Bulk | Purpose::Tail => {}
         }
         Ok(())
+    }
+
+    fn on_error(
+        &mut self,
+        turn: &mut Turn<'_>,
+        key: PartitionKey,
+        sent: Position,
+        entry: &PartitionData<'_>,
+    ) {
+        let wanted = match error_of(entry.error_code) {
+            ErrorCode::OffsetOutOfRange => OffsetSpec::Start,
+            ErrorCode::OffsetMovedToTieredStorage if entry.log_start_offset >= 0 => {
+                turn.partitions.on_moved_to_tiered(key, Offset(entry.high_watermark));
+                match turn.partitions.starts_at_last_tiered(turn.node, key) {
+                    true => OffsetSpec::PendingUpload(Offset(entry.log_start_offset)),
+                    false => OffsetSpec::LocalStart(Offset(entry.log_start_offset)),
+                }
+            }
+            error => return self.back_off(turn, key, error),
+        };
+        self.out_of_range.insert(key, (sent, wanted));
     }
 
     fn send_list_offsets(&mut self, turn: &mut Turn<'_>) {

@@ -1,12 +1,14 @@
 //! A follower's side of an incremental fetch session (KIP-227). It tracks the positions sent to the leader,
 //! so that a request lists only changes.
 //!
+//! A partition is not listed for a new high watermark alone, since that came from the leader. A leader that
+//! sends it a second time gets it back, and so stops.
+//!
 //! Invariant: the session does not change while a fetch is in flight, so `position` matches each partition of
 //! the response.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic, ForgottenTopic, ReplicaState};
+use protocol::{Map, Offset};
 
 use super::by_topic;
 use crate::messages::ids::PartitionKey;
@@ -19,9 +21,10 @@ pub(super) struct Session {
     id: i32,
     /// The epoch of the next request. 0 is a full fetch, which creates a session.
     epoch: i32,
-    positions: BTreeMap<PartitionKey, Position>,
-    /// Partitions that were changed or removed since the last request.
-    unsent: BTreeSet<PartitionKey>,
+    /// Each with whether the leader has an older high watermark for it.
+    positions: Map<PartitionKey, (Position, bool)>,
+    /// The changes since the last request, oldest first. `None` is a removal.
+    unsent: Vec<(PartitionKey, Option<Position>)>,
     /// The last partition that got records. A full fetch starts after it, so that no partition starves
     /// without a session.
     pub last_served: Option<PartitionKey>,
@@ -31,55 +34,72 @@ impl Session {
     /// Sets a partition's fetch position. `None` removes it from the session.
     pub fn set(&mut self, key: PartitionKey, position: Option<Position>) {
         let before = match position {
-            Some(position) => self.positions.insert(key, position),
+            Some(position) => self.positions.insert(key, (position, false)),
             None => self.positions.remove(&key),
         };
-        if before != position {
-            self.unsent.insert(key);
+        match (before, position) {
+            (None, None) => {}
+            (Some((before, false)), Some(position)) if before == position => {}
+            _ => self.unsent.push((key, position)),
+        }
+    }
+
+    /// The leader has sent a newer high watermark, and nothing else has changed.
+    pub fn on_high_watermark(&mut self, key: PartitionKey, hw: Offset) {
+        if let Some((position, is_unsent)) = self.positions.get_mut(&key) {
+            (position.hw, *is_unsent) = (hw, true);
         }
     }
 
     pub fn position(&self, key: PartitionKey) -> Option<Position> {
-        self.positions.get(&key).copied()
+        self.positions.get(&key).map(|(position, _)| *position)
     }
 
     /// The next request, unless there is nothing to be fetched.
     pub fn request(&mut self, node: &Node, max_wait_ms: i32) -> Option<FetchRequest<'static>> {
-        let unsent = std::mem::take(&mut self.unsent);
+        if self.epoch == 0 || self.positions.is_empty() {
+            self.unsent.clear();
+            self.unsent.extend(self.positions.iter().map(|(key, (position, _))| (*key, Some(*position))));
+        }
         if self.positions.is_empty() {
             self.reset();
             return None;
         }
-        let (mut wanted, mut forgotten) = (Vec::new(), Vec::new());
-        if self.epoch == 0 {
-            wanted.extend(self.positions.iter().map(|(key, position)| (*key, *position)));
-            let served = wanted.partition_point(|(key, _)| Some(*key) <= self.last_served);
-            wanted.rotate_left(served);
-        } else {
-            for key in unsent {
-                match self.position(key) {
-                    Some(position) => wanted.push((key, position)),
-                    None => forgotten.push((key, ())),
-                }
-            }
+        self.unsent.sort_by_key(|(key, _)| (u128::from_be_bytes(key.topic.0), key.partition));
+        // A full fetch begins after the last partition that got records.
+        if let Some(served) = self.last_served.filter(|_| self.epoch == 0) {
+            let count = self.unsent.partition_point(|(key, _)| *key <= served);
+            self.unsent.rotate_left(count);
         }
+        self.unsent.dedup_by(|later, kept| {
+            let is_repeated = later.0 == kept.0;
+            if is_repeated {
+                kept.1 = later.1;
+            }
+            is_repeated
+        });
+        let is_removal = |(_, position): &mut (_, Option<_>)| position.is_none();
+        let forgotten = Vec::from_iter(self.unsent.extract_if(.., is_removal));
         let fixed = &node.identity.config.fixed;
-        let topics = by_topic(&wanted, |partition, position| FetchPartition {
-            partition,
-            current_leader_epoch: position.leader_epoch.0,
-            fetch_offset: position.offset.0,
-            last_fetched_epoch: position.last_epoch.0,
-            log_start_offset: position.log_start.0,
-            partition_max_bytes: fixed.replica_fetch_max_bytes,
-            high_watermark: position.hw.0,
-            ..Default::default()
+        let topics = by_topic(&self.unsent, |partition, position| {
+            let position = position.expect("removals were taken out");
+            FetchPartition {
+                partition,
+                current_leader_epoch: position.leader_epoch.0,
+                fetch_offset: position.offset.0,
+                last_fetched_epoch: position.last_epoch.0,
+                log_start_offset: position.log_start.0,
+                partition_max_bytes: fixed.replica_fetch_max_bytes,
+                high_watermark: position.hw.0,
+                ..Default::default()
+            }
         });
         let topics =
             topics.map(|(topic_id, partitions)| FetchTopic { topic_id, partitions, ..Default::default() });
-        let gone = by_topic(&forgotten, |partition, ()| partition);
+        let gone = by_topic(&forgotten, |partition, _| partition);
         let gone =
             gone.map(|(topic_id, partitions)| ForgottenTopic { topic_id, partitions, ..Default::default() });
-        Some(FetchRequest {
+        let request = FetchRequest {
             replica_state: replica_state(node),
             max_wait_ms,
             min_bytes: fixed.replica_fetch_min_bytes,
@@ -89,7 +109,9 @@ impl Session {
             topics: topics.collect(),
             forgotten_topics_data: gone.collect(),
             ..Default::default()
-        })
+        };
+        self.unsent.clear();
+        Some(request)
     }
 
     /// A request for no partition, which ends the leader's session and does not wait.

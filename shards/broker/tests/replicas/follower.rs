@@ -53,19 +53,15 @@ fn idle_partitions_add_no_cost_to_a_replica_fetch() {
     let cost = |partitions| {
         let mut pair = Pair::of([Shape { shards: 2, ..Shape::with(&[]) }, Shape::with(&[])], partitions);
         pair.pass(1_200);
-        // This fetch may trigger the periodic poll of all partitions.
-        assert!(is_replicated(&mut pair, 0, 0));
+        // These fetches may trigger the periodic poll of all partitions, and the first write opens files.
+        assert!((0..4).all(|round| is_replicated(&mut pair, round % 2, 0)));
         pair.named.clear();
         let before = pair.one.seen().messages_count;
         assert!((0..10).all(|round| is_replicated(&mut pair, round % 2, 0)));
         (pair.one.seen().messages_count - before, pair.named)
     };
     let few = cost(2);
-    assert_eq!(
-        few.1,
-        [1, 2, 2, 2, 2, 2, 2, 2, 2, 2],
-        "one fetch a round, which also has the last round's high watermark"
-    );
+    assert_eq!(few.1, [1; 10], "one fetch a round, which does not name a partition for its high watermark");
     assert_eq!(cost(200), few);
 }
 

@@ -38,6 +38,8 @@ pub const BEYOND: Offset = Offset(1 << 62);
 /// Records smaller than the response's size divided by this are copied out of it: a write that waits for a
 /// slow disk would otherwise pin a large receive buffer for a few bytes.
 const SHARED_PART_MIN: usize = 16;
+/// A response of this size pins no more than one with a single small batch does.
+const SMALL_SIZE_MAX: usize = 16 << 10;
 
 /// What a follower knows within one leader epoch.
 #[derive(Default)]
@@ -137,6 +139,11 @@ impl Partitions {
         let is_behind = |it: &&mut Partition| it.isr.is_out_of_sync && it.following.joining_until <= now;
         let partition = self.get(key).filter(|it| is_behind(it) && !it.is_unwritable);
         partition.is_some_and(|it| it.has_backlog() && !it.is_under_min_isr())
+    }
+
+    /// Whether a write or a sync is in flight, after which the partition is marked dirty.
+    pub fn is_writing(&mut self, key: PartitionKey) -> bool {
+        self.get(key).is_some_and(|partition| partition.safe_end() < partition.log.planned_end())
     }
 
     pub fn readiness(&mut self, now: Now, node: &Node, key: PartitionKey) -> Readiness {
@@ -247,7 +254,9 @@ impl Partitions {
             return self.on_leaders_hole(node, key, Offset(entry.hole_end), records, effects);
         }
         let records = match &entry.records {
-            Some(Cow::Borrowed(records)) if records.len() >= body.len() / SHARED_PART_MIN => {
+            Some(Cow::Borrowed(records))
+                if body.len() <= SMALL_SIZE_MAX.max(records.len() * SHARED_PART_MIN) =>
+            {
                 body.slice_ref(records)
             }
             _ => Bytes::copy_from_slice(records),
@@ -349,7 +358,11 @@ impl Partitions {
         if partition.assignment.is_throttled {
             self.replication.throttles.record(now.mono, Side::Follower, size);
         }
-        let planned = partition.plan_replicated(now, records, &mut self.spare);
+        let planned = if records.is_empty() {
+            Ok(())
+        } else {
+            partition.plan_replicated(now, records, &mut self.spare)
+        };
         partition.follow_leader();
         if !partition.isr.is_out_of_sync {
             partition.following.joining_until = Mono(0);
@@ -363,10 +376,10 @@ impl Partitions {
         if partition.has_queued() && !std::mem::replace(&mut partition.dirty, true) {
             self.dirty.push(key);
         }
+        self.schedule.add_changed(partition);
         if partition.log.has_pending_work() {
             self.work(node, key, effects);
         }
-        Schedule::mark_changed(self, key);
         planned
     }
 }

@@ -304,8 +304,12 @@ impl Partition {
     /// The first hole to fetch again. `None` while this replica is an eligible leader replica, is needed for
     /// `min.insync.replicas` or may have just joined the ISR, unless the repair began while it was out of
     /// sync.
+    #[inline]
     pub(super) fn hole_to_fill(&self, node: &Node) -> Option<Hole> {
-        self.log.holes().first()?;
+        if self.log.holes().is_empty() { None } else { self.first_hole_to_fill(node) }
+    }
+
+    fn first_hole_to_fill(&self, node: &Node) -> Option<Hole> {
         let from = self.following.holes_from.max(self.given_up_end().unwrap_or(self.log.log_start()));
         let hole = self.log.holes().iter().find(|hole| hole.end > from.max(hole.from))?;
         let image = node.image.partition(self.key.topic, self.key.partition)?;
