@@ -3,7 +3,7 @@
 //!
 //! Invariants:
 //! - Only a listed size of 0 counts. A broker omits a log that it cannot open, whose shard is stuck, or whose
-//!   segments have all expired.
+//!   segments have all expired. Kafka lists the last with a size of 0.
 //! - One request per broker is in flight. A failed one is not retried, since its partitions repeat their
 //!   queries.
 
