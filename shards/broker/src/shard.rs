@@ -296,6 +296,18 @@ impl Shard {
         }
     }
 
+    /// A link's responses are for this shard, so they need not return through the event loop.
+    fn on_link_event(&mut self, now: Now, event: Event, effects: &mut Effects) {
+        let from = effects.list.len();
+        self.links.handle(now.mono, &mut self.node, event, effects);
+        let is_response = |effect: &Effect| matches!(effect, Effect::PeerResponse { .. });
+        while let Some(index) = effects.list[from..].iter().position(is_response)
+            && let Effect::PeerResponse { token, result, .. } = effects.list.remove(from + index)
+        {
+            self.on_peer_response(now, token, result, effects);
+        }
+    }
+
     fn on_peer_response(
         &mut self,
         now: Now,
@@ -342,7 +354,7 @@ impl Shard {
 impl Machine for Shard {
     fn handle(&mut self, now: Now, event: Event, effects: &mut Effects) {
         match event {
-            event if self.links.owns(&event) => self.links.handle(now.mono, &mut self.node, event, effects),
+            event if self.links.owns(&event) => self.on_link_event(now, event, effects),
             Event::Dialed { .. } => {}
             Event::ListenerAdded { listener, name } => self.node.listens(listener, &name),
             Event::Security(update) => self.node.on_security_update(update, effects),

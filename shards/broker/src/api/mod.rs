@@ -117,6 +117,8 @@ pub struct Scratch {
     pub seen: Set<(u64, i32)>,
     /// Like `seen`, for Fetch. The value is the index of the first entry.
     pub fetched: Map<(u64, i32), u32>,
+    /// The entries of a follower's fetch that are about to be read.
+    pub woken: Vec<u32>,
 }
 
 impl Scratch {
@@ -126,6 +128,7 @@ impl Scratch {
         self.produce = Vec::new();
         self.seen = Set::default();
         self.fetched = Map::default();
+        self.woken = Vec::new();
     }
 }
 
@@ -155,6 +158,7 @@ impl Cx<'_> {
 
     /// Sends a request to the partition's owning shard. Returns `None` if the result for entry `row` arrives
     /// later.
+    #[inline(always)]
     pub fn send_to_owner(
         &mut self,
         row: u32,
@@ -172,6 +176,17 @@ impl Cx<'_> {
         if to == self.node.core {
             return self.partitions.handle_request(self.now, self.node, requester, key, query, self.effects);
         }
+        self.send_to_shard(to, requester, key, query)
+    }
+
+    #[inline(never)]
+    fn send_to_shard(
+        &mut self,
+        to: CoreId,
+        requester: Requester,
+        key: PartitionKey,
+        query: PartitionRequest,
+    ) -> Option<ShardResponse> {
         let is_stuck = self.node.is_stuck(to);
         if is_stuck && !query.waits_for_stuck_owner() {
             return Some(self.partitions.reject_for_owner(self.now.mono, key, &query));

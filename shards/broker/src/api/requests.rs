@@ -122,6 +122,7 @@ impl Requests {
     pub fn check(&self, node: &Node, partitions: &Partitions) {
         let (core, sessions) = (node.core, &self.shared.fetch_sessions);
         fetch::check::waiters(node, sessions, &self.shared.waiting);
+        fetch::check::followers(node, sessions, &self.shared.waiting, partitions);
         let (waiting, mut count) = (&self.shared.waiting, 0);
         for request in self.connections.unanswered() {
             assert!(waiting.has(request), "{request:?} is in flight but has no wait state");
@@ -281,12 +282,13 @@ impl Requests {
     }
 
     /// An idle partition of a fetch session has changed.
-    pub fn wake_idle_partition(&mut self, turn: &mut Turn<'_>, id: i32, topic: u64, partition: i32) {
-        if let Some(session) = self.shared.fetch_sessions.get(id)
-            && let Some((slot, key)) = session.wake(topic, partition)
-            && let Some(request) = session.pending
-        {
-            self.wake(turn, request, Wake::IdlePartitionWoken(slot, key.partition));
+    pub fn wake_idle_partition(&mut self, turn: &mut Turn<'_>, id: i32, index: u32) {
+        let Some(session) = self.shared.fetch_sessions.get(id) else { return };
+        if session.follower_state.is_some() {
+            self.shared.waiting.woken_fetches.extend(session.pending.filter(|_| !session.has_awake()));
+            session.activate(index);
+        } else if let (Some(key), Some(request)) = (session.wake(index), session.pending) {
+            self.wake(turn, request, Wake::IdlePartitionWoken(index, key));
         }
     }
 
@@ -353,51 +355,55 @@ impl Requests {
         }
     }
 
-    /// Delivers an event to a pending request, which either resumes or keeps waiting.
-    pub fn wake(&mut self, turn: &mut Turn<'_>, request: RequestRef, mut wake: Wake) {
-        let (is_validated, is_due) = (matches!(wake, Wake::Validated(_)), matches!(wake, Wake::Due));
-        if is_validated {
-            self.connections.on_validated(request.conn);
-        }
-        let Some(mut wait) = self.shared.waiting.entry(request) else {
-            // A Produce for a stuck shard can fail before its job ends, which later requests wait for.
-            if is_validated {
-                self.pump(turn, request.conn);
-            }
-            return;
-        };
-        if let (Wait::Fetch(fetch), Wake::Response(row, ShardResponse::Fetch(result))) =
-            (wait.get(), &mut wake)
-        {
-            let (cache, waiter) =
-                (&mut self.shared.fetch_sessions.idle, Requester::row_of(turn.node.core, request, *row));
+    /// Delivers the result for the entry at index `row` to a pending request.
+    pub fn on_response(
+        &mut self,
+        turn: &mut Turn<'_>,
+        request: RequestRef,
+        row: u32,
+        mut response: ShardResponse,
+    ) {
+        let Some(mut wait) = self.shared.waiting.entry(request) else { return };
+        if let (Wait::Fetch(fetch), ShardResponse::Fetch(result)) = (wait.get(), &mut response) {
+            let cache = &mut self.shared.fetch_sessions.idle;
             if let Some(snapshot) = result.idle.take_if(|_| result.plan.is_some()) {
                 cache.insert(&snapshot, None);
             }
+            let waiter = Requester::row_of(turn.node.core, request, row);
             idle_partitions::on_result(cache, turn.partitions, fetch, waiter, result);
         }
-        // Every Produce ends with a gather's result, which is handled here since a `Wake` is costly to move.
-        if let Wait::Gather(gather) = wait.get_mut()
-            && let Wake::Response(row, result) = wake
-        {
-            if !gather.fill(row, result) {
-                return;
-            }
-            wake = Wake::Complete;
-        } else {
-            let Some(rest) = wait.get_mut().absorb(turn.now.mono, wake) else { return };
-            wake = rest;
+        if let Some(wake) = wait.get_mut().fill(turn.now.mono, row, response) {
+            let wait = wait.remove();
+            self.resume(turn, request, wait, wake);
         }
-        let mut wait = wait.remove();
+    }
+
+    /// Delivers an event to a pending request, which either resumes or keeps waiting.
+    pub fn wake(&mut self, turn: &mut Turn<'_>, request: RequestRef, wake: Wake) {
+        let is_validated = matches!(wake, Wake::Validated(_));
+        if is_validated {
+            self.connections.on_validated(request.conn);
+        }
+        if let Some(mut wait) = self.shared.waiting.entry(request)
+            && let Some(wake) = wait.get_mut().absorb(turn.now.mono, wake)
+        {
+            let wait = wait.remove();
+            self.resume(turn, request, wait, wake);
+        }
+        // Later requests have waited for the job, even if its Produce has failed meanwhile for a stuck shard.
+        if is_validated {
+            self.pump(turn, request.conn);
+        }
+    }
+
+    fn resume(&mut self, turn: &mut Turn<'_>, request: RequestRef, mut wait: Wait, wake: Wake) {
+        let is_due = matches!(wake, Wake::Due);
         let Some((client, trace)) = self.connections.in_flight(request) else { return };
         let head = wait.head();
         wait.end(turn.now.mono, turn.node, trace);
 
         let mut cx = self.shared.cx(turn, (client, trace), request, head);
-        let outcome = match wait {
-            Wait::Gather(gather) if matches!(wake, Wake::Complete) => cx.wait_for(gather),
-            wait => wait.resume(&mut cx, wake),
-        };
+        let outcome = wait.resume(&mut cx, wake);
         if outcome != Outcome::Waiting {
             turn.node.metrics.resumed(head.key);
             if client.replicates(head.key) {
@@ -406,7 +412,7 @@ impl Requests {
                 turn.node.metrics.fetches_expired += u64::from(is_due && head.key == ApiKey::Fetch);
             }
         }
-        if self.conclude(turn, request, outcome) || is_validated {
+        if self.conclude(turn, request, outcome) {
             self.pump(turn, request.conn);
         }
     }

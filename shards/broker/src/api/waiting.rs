@@ -26,6 +26,7 @@ use crate::messages::partition::ShardResponse;
 use crate::messages::peer::PeerError;
 use crate::messages::request_head::RequestHead;
 use crate::messages::security::SecurityVerdicts;
+use crate::messages::share::ShareResponse;
 use crate::messages::telemetry::{NewSubscription, PushedMetrics};
 use crate::messages::timer::{Timer, Wheel};
 
@@ -61,12 +62,12 @@ pub enum Wait {
 
 /// An event for a pending request.
 pub enum Wake {
-    /// The result for the entry at this index.
-    Response(u32, ShardResponse),
+    /// A share-partition's result for the entry at this index.
+    Share(u32, Box<ShareResponse>),
     /// The watch of the entry at this index has fired.
     Fired(u32),
-    /// The watch of the idle partition in this slot of a fetch session has fired.
-    IdlePartitionWoken(u64, PartitionKey),
+    /// The idle partition with this index in a consumer's fetch session has changed.
+    IdlePartitionWoken(u32, PartitionKey),
     /// The pass in which watches of the fetch have fired is ending.
     PassEnded,
     /// The fetch should stop waiting: the follower may have new partitions, or the client has disconnected.
@@ -116,11 +117,13 @@ impl Wait {
         }
     }
 
-    /// Stores a partial result in place. Returns the event to resume with, or `None` if the request keeps
-    /// waiting. `Requests::wake` fills and completes a gather itself.
-    pub fn absorb(&mut self, now: Mono, wake: Wake) -> Option<Wake> {
-        match (self, wake) {
-            (Self::Fetch(fetch), Wake::Response(row, ShardResponse::Fetch(result))) => {
+    /// Stores the result for the entry at index `row`. Returns the event to resume with, or `None` if the
+    /// request keeps waiting.
+    #[inline]
+    pub fn fill(&mut self, now: Mono, row: u32, response: ShardResponse) -> Option<Wake> {
+        let is_complete = match (self, response) {
+            (Self::Gather(gather), response) => gather.fill(row, response),
+            (Self::Fetch(fetch), ShardResponse::Fetch(result)) => {
                 let row = fetch.index_of(row);
                 fetch.fill(row, result);
                 if fetch.missing == 0 {
@@ -128,9 +131,19 @@ impl Wait {
                 }
                 // `idle_partitions::park` may end the wait of a follower that lacks the high watermark.
                 let has_newer_hw = || fetch.entries.get(row as usize).is_some_and(FetchEntry::has_newer_hw);
-                (!fetch.awaits_disk() && (fetch.is_due(now) || (fetch.is_from_follower() && has_newer_hw())))
-                    .then_some(Wake::Complete)
+                !fetch.awaits_disk() && (fetch.is_due(now) || (fetch.is_from_follower() && has_newer_hw()))
             }
+            (Self::Groups(sliced), ShardResponse::Coordinator(response)) => sliced.fill(row, *response),
+            (Self::ShareOffsets(lookup), response) => lookup.fill(row, response),
+            (Self::Share(_), ShardResponse::Share(response)) => return Some(Wake::Share(row, response)),
+            _ => false,
+        };
+        is_complete.then_some(Wake::Complete)
+    }
+
+    /// Applies an event in place. Returns the event to resume with, or `None` if the request keeps waiting.
+    pub fn absorb(&mut self, now: Mono, wake: Wake) -> Option<Wake> {
+        match (self, wake) {
             (Self::Fetch(fetch), Wake::Fired(row)) => {
                 let row = fetch.index_of(row);
                 (!fetch.awaits_disk() && !fetch.defers_change(now, row) && fetch.reopen(row))
@@ -142,10 +155,10 @@ impl Wait {
             (Self::Fetch(fetch), Wake::IdlePartitionWoken(..)) if fetch.watch_below == 0 => None,
             (Self::Fetch(fetch), Wake::PassEnded) => {
                 fetch.is_woken = false;
-                (!fetch.awaits_disk()).then_some(Wake::Complete)
+                (!fetch.awaits_disk()).then_some(Wake::PassEnded)
             }
             (Self::Fetch(fetch), Wake::Due) => {
-                (!fetch.awaits_disk() && fetch.is_due(now)).then_some(Wake::Complete)
+                (!fetch.awaits_disk() && fetch.is_due(now)).then_some(Wake::Due)
             }
             (Self::Fetch(fetch), Wake::Read(token, result)) => {
                 fetch.on_read(token, &result).then_some(Wake::Complete)
@@ -160,13 +173,7 @@ impl Wait {
             (Self::Forward(forward), Wake::Due) => {
                 forward.retry_at.is_some_and(|at| at <= now).then_some(Wake::Due)
             }
-            (Self::Groups(sliced), Wake::Response(row, ShardResponse::Coordinator(response))) => {
-                sliced.fill(row, *response).then_some(Wake::Complete)
-            }
             (Self::Groups(sliced), Wake::Due) => sliced.resume_at.map(|_| Wake::Due),
-            (Self::ShareOffsets(lookup), Wake::Response(row, response)) => {
-                lookup.fill(row, response).then_some(Wake::Complete)
-            }
             (_, wake) => Some(wake),
         }
     }
@@ -174,6 +181,7 @@ impl Wait {
     /// Calls the API's handler for the event.
     pub fn resume(self, cx: &mut Cx<'_>, wake: Wake) -> Outcome {
         match (self, wake) {
+            (Self::Gather(gather), Wake::Complete) => cx.wait_for(gather),
             (Self::Gather(gather), Wake::Validated(validated)) => {
                 produce::on_validated(cx, gather, *validated)
             }
@@ -186,15 +194,14 @@ impl Wait {
             (Self::ShareOffsets(lookup), Wake::Peer(result)) => {
                 share_offsets::on_peer_response(cx, lookup, result)
             }
-            (Self::Fetch(fetch), Wake::Complete) => fetch::proceed(cx, fetch),
+            (Self::Fetch(fetch), Wake::Complete | Wake::Due) => fetch::proceed(cx, fetch),
             (Self::Fetch(fetch), Wake::Fired(row)) => fetch::retry_partition(cx, fetch, row),
-            (Self::Fetch(fetch), Wake::IdlePartitionWoken(slot, key)) => {
-                fetch::idle_partitions::add_entry(cx, fetch, slot, key)
+            (Self::Fetch(fetch), Wake::IdlePartitionWoken(index, key)) => {
+                fetch::idle_partitions::read_one(cx, fetch, index, key)
             }
+            (Self::Fetch(fetch), Wake::PassEnded) => fetch::idle_partitions::on_pass_ended(cx, fetch),
             (Self::Fetch(fetch), Wake::Expedite) => fetch::idle_partitions::expedite(cx, fetch),
-            (Self::Share(share), Wake::Response(row, ShardResponse::Share(response))) => {
-                share.on_response(cx, row, *response)
-            }
+            (Self::Share(share), Wake::Share(row, response)) => share.on_response(cx, row, *response),
             (Self::Share(mut share), Wake::Expedite) => {
                 share.expedite(cx.node, cx.request);
                 cx.wait(Self::Share(share))
@@ -439,7 +446,8 @@ mod tests {
 
             let mut fetch = waiting.fetch(head);
             let topic = fetch.topic(name, Uuid::ZERO, TopicSlot::default());
-            (0..rows_count).for_each(|partition| fetch.add_entry(topic, partition, WANTED, None, 0));
+            (0..rows_count)
+                .for_each(|partition| fetch.add_entry(topic, partition, WANTED, None, Default::default()));
             assert_eq!(waiting.end_fetch(&mut timers, request, fetch), is_kept);
             assert_eq!(waiting.spare_fetches.len(), usize::from(is_kept));
         }

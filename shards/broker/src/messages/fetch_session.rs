@@ -1,14 +1,18 @@
 //! The state of one incremental fetch session (KIP-227), and the messages that lend it to another shard when
 //! the client continues it on a connection there. `api/fetch/session.rs` has the cache and its eviction
 //! rules.
+//!
+//! Invariant: in a session with a scope, a partition is *awake*, or the pending fetch has an entry for it, or
+//! it is idle and something will wake it: for a consumer a waiter in the `IdleCache`, for a follower a watch
+//! on the partition's owner.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Offset, Uuid};
 
-use super::idle::{IdleKey, IdleSnapshot};
-use super::ids::{ConnId, RequestRef};
+use super::idle::IdleSnapshot;
+use super::ids::{ConnId, PartitionKey, RequestRef};
 
 /// Approximate bytes per cached partition, and per topic without its name.
 pub(crate) const CACHED_PARTITION_SIZE: usize = 180;
@@ -46,24 +50,30 @@ pub struct FetchSession {
     pub pending: Option<RequestRef>,
     /// The scope of the last fetch. `None` makes the next fetch read all partitions.
     pub scope: Option<FetchScope>,
-    /// The slots of the partitions that are neither idle nor in the pending fetch.
-    pub(crate) awake: BTreeSet<u64>,
-    /// The count of idle partitions, by topic number.
+    /// The indexes of the members that are awake. It may also have others, and repeat some.
+    awake: Vec<u32>,
+    /// The count of a consumer's idle partitions, by topic number.
     pub(crate) idle_topics: BTreeMap<u64, (Arc<TopicRef>, u64)>,
-    /// Partitions that are no longer idle, with their topic numbers, until their waiters are removed.
-    pub(crate) released: Vec<(IdleKey, u64)>,
+    /// A consumer's partitions that are no longer idle, with their indexes, until their waiters are removed.
+    pub(crate) released: Vec<(PartitionKey, u32)>,
     pub(crate) epoch: i32,
     pub(crate) used: Mono,
-    /// By slot, which is the order in which they are read.
-    pub(crate) members: Map<u64, CachedPartition>,
+    pub(crate) members: Vec<CachedPartition>,
     /// The session's own number for each topic that has a cached partition.
     pub(crate) topics: Map<Arc<TopicRef>, u64>,
-    /// The slot of each topic number and partition index.
-    pub(crate) slots: Map<(u64, i32), u64>,
+    /// The index in `members` of each topic number and partition index.
+    pub(crate) indexes: Map<(u64, i32), u32>,
     /// Approximate bytes of `topics`.
     topics_size: usize,
-    /// The next slot, and the next topic number.
-    next_slot: u64,
+    /// The next rank, and the next topic number.
+    next_rank: u64,
+}
+
+/// Refers to a member of a session, until it is forgotten or moves. Slots sort in the order of reading.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Debug)]
+pub struct Slot {
+    rank: u64,
+    pub index: u32,
 }
 
 /// What the results of a fetch depend on besides its partitions. Partitions stay idle only within one scope.
@@ -104,7 +114,12 @@ pub struct CachedPartition {
     failed: bool,
     /// Whether the topic ever existed, which tells a deleted topic id from an unknown one.
     found: bool,
-    /// Fetches skip the partition until this snapshot is stale.
+    /// Partitions are read in the order of their ranks. No rank is used twice.
+    rank: u64,
+    is_awake: bool,
+    /// The index of its entry in the last follower's fetch that had one.
+    pub entry: u32,
+    /// A consumer's fetches skip the partition until this snapshot is stale.
     idle: Option<Arc<IdleSnapshot>>,
 }
 
@@ -156,16 +171,16 @@ impl FetchSession {
             follower_state: None,
             pending: None,
             scope: None,
-            awake: BTreeSet::new(),
+            awake: Vec::new(),
             idle_topics: BTreeMap::new(),
             released: Vec::new(),
             epoch: 1,
             used: now,
-            members: Map::default(),
+            members: Vec::new(),
             topics: Map::default(),
-            slots: Map::default(),
+            indexes: Map::default(),
             topics_size: 0,
-            next_slot: 0,
+            next_rank: 0,
         }
     }
 
@@ -175,40 +190,35 @@ impl FetchSession {
         topic: TopicRef,
         partitions: impl Iterator<Item = (i32, FetchPosition)>,
     ) {
-        let (topic, number) = match self.topics.get_key_value(&topic) {
-            Some((topic, number)) => (Arc::clone(topic), *number),
-            None => (Arc::new(topic), self.next_slot),
-        };
+        let mut known = self.topics.get_key_value(&topic).map(|(topic, number)| (Arc::clone(topic), *number));
         for (partition, position) in partitions {
-            if let Some(slot) = self.slots.get(&(number, partition)) {
-                let member = self.members.get_mut(slot).expect("every slot has a partition");
-                member.position = position;
-                self.activate(*slot);
-                continue;
-            }
-            let topic = Arc::clone(&topic);
-            let member = CachedPartition {
-                topic,
-                number,
-                partition,
-                position,
-                hw: -1,
-                log_start: -1,
-                failed: false,
-                found: false,
-                idle: None,
-            };
-            self.slots.insert((number, partition), self.next_slot);
-            self.members.insert(self.next_slot, member);
-            self.awake.insert(self.next_slot);
-            self.next_slot += 1;
-        }
-        // A topic without partitions is not kept.
-        if Arc::strong_count(&topic) > 1 {
-            let size = session_size(topic.name.len(), 0);
-            if self.topics.insert(topic, number).is_none() {
-                self.topics_size += size;
-            }
+            // A topic without partitions is not kept.
+            let (topic, number) = known.get_or_insert_with(|| {
+                self.topics_size += session_size(topic.name.len(), 0);
+                let topic = Arc::new(topic.clone());
+                self.topics.insert(Arc::clone(&topic), self.next_rank);
+                (topic, self.next_rank)
+            });
+            let index = *self.indexes.entry((*number, partition)).or_insert_with(|| {
+                self.members.push(CachedPartition {
+                    topic: Arc::clone(topic),
+                    number: *number,
+                    partition,
+                    position,
+                    hw: -1,
+                    log_start: -1,
+                    failed: false,
+                    found: false,
+                    rank: self.next_rank,
+                    is_awake: false,
+                    entry: 0,
+                    idle: None,
+                });
+                self.next_rank += 1;
+                self.members.len() as u32 - 1
+            });
+            self.members[index as usize].position = position;
+            self.activate(index);
         }
     }
 
@@ -217,13 +227,18 @@ impl FetchSession {
         let Some((topic, number)) = self.topics.get_key_value(topic) else { return };
         let (topic, number) = (Arc::clone(topic), *number);
         for partition in partitions {
-            if let Some(slot) = self.slots.remove(&(number, partition)) {
-                self.activate(slot);
-                self.members.remove(&slot);
+            let Some(index) = self.indexes.remove(&(number, partition)) else { continue };
+            // The last member takes the index, and its waiter or watch has the old one.
+            self.activate(self.members.len() as u32 - 1);
+            self.activate(index);
+            self.members.swap_remove(index as usize);
+            if let Some(moved) = self.members.get(index as usize) {
+                self.indexes.insert((moved.number, moved.partition), index);
             }
         }
         if self.members.capacity() > 4 * (self.members.len() + 16) {
             self.members.shrink_to_fit();
+            self.indexes.shrink_to_fit();
         }
         // Only this reference and the map's are left.
         if Arc::strong_count(&topic) == 2 {
@@ -232,97 +247,120 @@ impl FetchSession {
         }
     }
 
-    /// The partitions in the order in which they are read, with their slots.
-    pub fn members(&self) -> impl Iterator<Item = (u64, &CachedPartition)> + '_ {
-        let mut members: Vec<_> = self.members.iter().map(|(slot, member)| (*slot, member)).collect();
-        members.sort_unstable_by_key(|(slot, _)| *slot);
-        members.into_iter()
-    }
-
     #[must_use]
-    pub fn member(&self, slot: u64) -> Option<&CachedPartition> {
-        self.members.get(&slot)
+    pub fn has_awake(&self) -> bool {
+        !self.awake.is_empty()
     }
 
-    /// Moves a woken partition from the next fetch into the pending one.
-    pub fn take_awake(&mut self, slot: u64) -> Option<&CachedPartition> {
-        self.awake.take(&slot).and_then(|slot| self.members.get(&slot))
+    /// Offers the partitions that are awake to a fetch, in the order in which they are read. Those that
+    /// `take` declines stay awake.
+    pub fn take_awake(&mut self, mut take: impl FnMut(Slot, &mut CachedPartition) -> bool) {
+        let Self { awake, members, .. } = self;
+        awake.retain(|index| {
+            members.get_mut(*index as usize).is_some_and(|it| std::mem::take(&mut it.is_awake))
+        });
+        awake.sort_unstable_by_key(|index| members[*index as usize].rank);
+        awake.retain(|&index| {
+            let member = &mut members[index as usize];
+            member.is_awake = !take(Slot { rank: member.rank, index }, member);
+            member.is_awake
+        });
+        awake.shrink_to(4 * (members.len() + 16));
     }
 
-    /// Makes later fetches skip a partition. The caller has added its waiter.
-    pub fn mark_idle(&mut self, slot: u64, snapshot: Arc<IdleSnapshot>) {
-        let Some(member) = self.members.get_mut(&slot) else { return };
-        self.awake.remove(&slot);
+    /// Makes a consumer's later fetches skip a partition. The caller has added its waiter.
+    pub fn mark_idle(&mut self, index: u32, snapshot: Arc<IdleSnapshot>) {
+        let member = &mut self.members[index as usize];
+        member.is_awake = false;
         if member.idle.replace(snapshot).is_none() {
             self.idle_topics.entry(member.number).or_insert_with(|| (Arc::clone(&member.topic), 0)).1 += 1;
         }
     }
 
-    /// Makes the next fetch read a partition.
-    pub fn activate(&mut self, slot: u64) {
-        let released = self.end_idle(slot);
-        self.released.extend(released);
-    }
-
-    /// Activates the idle partitions whose snapshots match.
-    pub fn activate_if(&mut self, matches: impl Fn(&IdleSnapshot) -> bool) {
-        let idle = self.members.iter().filter(|(_, member)| member.idle.as_deref().is_some_and(&matches));
-        let slots: Vec<u64> = idle.map(|(slot, _)| *slot).collect();
-        slots.into_iter().for_each(|slot| self.activate(slot));
-    }
-
-    /// Activates the idle partitions with stale snapshots. `indexes` has their partition indexes, if known.
-    pub fn activate_stale(&mut self, indexes: Option<impl Iterator<Item = i32>>) {
-        let indexes = indexes.map(Vec::from_iter);
-        // With many small topics, a scan is cheaper than looking each index up in each topic.
-        let Some(indexes) = indexes.filter(|it| it.len() * self.idle_topics.len() < self.len()) else {
-            return self.activate_if(IdleSnapshot::is_stale);
-        };
-        for index in indexes {
-            let slots = self.idle_topics.keys().filter_map(|topic| self.stale_slot(*topic, index));
-            let slots: Vec<u64> = slots.collect();
-            slots.into_iter().for_each(|slot| self.activate(slot));
+    /// Makes a partition awake.
+    #[inline]
+    pub fn activate(&mut self, index: u32) {
+        let Some(member) = self.members.get_mut(index as usize) else { return };
+        if !std::mem::replace(&mut member.is_awake, true) {
+            self.awake.push(index);
+        }
+        if member.idle.is_some() {
+            let released = self.end_idle(index);
+            self.released.extend(released.map(|key| (key, index)));
         }
     }
 
-    /// Activates an idle partition whose waiter has fired. Returns its slot and key.
-    pub fn wake(&mut self, topic: u64, partition: i32) -> Option<(u64, IdleKey)> {
-        let slot = self.stale_slot(topic, partition)?;
-        Some((slot, self.end_idle(slot)?.0))
+    pub fn activate_all(&mut self) {
+        (0..self.members.len() as u32).for_each(|index| self.activate(index));
     }
 
+    /// Activates a consumer's idle partitions with stale snapshots. `partitions` has their partition
+    /// indexes, if known.
+    pub fn activate_stale(&mut self, partitions: Option<impl Iterator<Item = i32>>) {
+        let partitions = partitions.map(Vec::from_iter);
+        // With many small topics, a scan is cheaper than looking each partition up in each topic.
+        let stale: Vec<u32> = match partitions.filter(|it| it.len() * self.idle_topics.len() < self.len()) {
+            None => (0..self.members.len() as u32).filter(|index| self.is_stale(*index)).collect(),
+            Some(partitions) => {
+                let keys =
+                    partitions.iter().flat_map(|it| self.idle_topics.keys().map(|topic| (*topic, *it)));
+                let indexes = keys.filter_map(|key| self.indexes.get(&key).copied());
+                indexes.filter(|index| self.is_stale(*index)).collect()
+            }
+        };
+        stale.into_iter().for_each(|index| self.activate(index));
+    }
+
+    /// Activates a consumer's idle partition whose waiter has fired.
+    pub fn wake(&mut self, index: u32) -> Option<PartitionKey> {
+        let key = self.is_stale(index).then(|| self.end_idle(index))?;
+        self.activate(index);
+        key
+    }
+
+    /// Moves one partition that is awake into the pending fetch.
+    pub fn take(&mut self, index: u32) -> Option<(Slot, &mut CachedPartition)> {
+        let member = self.members.get_mut(index as usize).filter(|member| member.is_awake)?;
+        member.is_awake = false;
+        Some((Slot { rank: member.rank, index }, member))
+    }
+
+    /// The count of a consumer's idle partitions.
     #[must_use]
     pub fn idle_count(&self) -> usize {
         self.idle_topics.values().map(|(_, count)| *count as usize).sum()
     }
 
-    fn stale_slot(&self, topic: u64, partition: i32) -> Option<u64> {
-        let slot = *self.slots.get(&(topic, partition))?;
-        self.members.get(&slot)?.idle.as_ref()?.is_stale().then_some(slot)
+    /// Whether the pending fetch depends on this session to learn of new records.
+    #[must_use]
+    pub fn wakes_its_fetch(&self) -> bool {
+        self.follower_state.is_some() || !self.idle_topics.is_empty() || !self.released.is_empty()
     }
 
-    fn end_idle(&mut self, slot: u64) -> Option<(IdleKey, u64)> {
-        self.awake.insert(slot);
-        let member = self.members.get_mut(&slot)?;
+    /// The members that are not awake, with their slots.
+    pub fn not_awake(&self) -> impl Iterator<Item = (Slot, &CachedPartition)> {
+        let members = (0..).zip(&self.members).filter(|(_, member)| !member.is_awake);
+        members.map(|(index, member)| (Slot { rank: member.rank, index }, member))
+    }
+
+    fn is_stale(&self, index: u32) -> bool {
+        self.members.get(index as usize).and_then(|it| it.idle.as_ref()).is_some_and(|it| it.is_stale())
+    }
+
+    fn end_idle(&mut self, index: u32) -> Option<PartitionKey> {
+        let member = &mut self.members[index as usize];
         let key = member.idle.take()?.key;
         let (_, count) = self.idle_topics.get_mut(&member.number).expect("idle partitions are counted");
         *count -= 1;
         if *count == 0 {
             self.idle_topics.remove(&member.number);
         }
-        Some((key, member.number))
+        Some(key)
     }
 
     /// The session with the least weight is evicted first.
     pub(crate) fn weight(&self) -> usize {
         if self.follower_state.is_some() { usize::MAX } else { self.len() }
-    }
-
-    /// Records whether a fetched partition exists now, and returns whether it ever did.
-    pub fn find(&mut self, slot: u64, is_there: bool) -> bool {
-        let Some(member) = self.members.get_mut(&slot) else { return is_there };
-        member.found |= is_there;
-        member.found
     }
 
     /// The count of cached partitions.
@@ -342,23 +380,28 @@ impl FetchSession {
         self.topics_size + self.members.len() * CACHED_PARTITION_SIZE
     }
 
-    /// Records a partition's result, and returns whether the response must include it.
-    pub fn record_result(&mut self, mut slot: u64, sent: SentPartition) -> bool {
-        let Some(member) = self.members.get_mut(&slot) else { return true };
+    /// Records a partition's result, and returns whether the response must include it. `None` if the
+    /// partition has left its slot. The caller then activates the partition, unless it is idle.
+    #[inline]
+    pub fn record_result(&mut self, slot: Slot, sent: SentPartition) -> Option<bool> {
+        let member = self.members.get_mut(slot.index as usize).filter(|member| member.rank == slot.rank)?;
         let mut must_include = sent.records > 0 || sent.is_urgent || sent.error != ErrorCode::None;
         must_include |= member.hw != sent.hw.0 || member.log_start != sent.log_start.0 || member.failed;
         member.failed = sent.error != ErrorCode::None;
         member.hw = sent.hw.0;
         member.log_start = sent.log_start.0;
-        if sent.records > 0 && self.members.len() > 1 {
-            let member = self.members.remove(&slot).expect("the slot was found above");
-            let last = self.next_slot;
-            self.next_slot += 1;
-            self.slots.insert((member.number, member.partition), last);
-            self.members.insert(last, member);
-            slot = last;
+        if sent.records > 0 {
+            member.rank = self.next_rank;
+            self.next_rank += 1;
         }
-        self.awake.insert(slot);
-        must_include
+        Some(must_include)
+    }
+}
+
+impl CachedPartition {
+    /// Records whether the partition exists now, and returns whether it ever did.
+    pub fn find(&mut self, is_there: bool) -> bool {
+        self.found |= is_there;
+        self.found
     }
 }

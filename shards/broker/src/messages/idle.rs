@@ -1,4 +1,4 @@
-//! What the owner of a partition shares with the shards whose fetches have reached its end.
+//! What the owner of a partition shares with the shards whose consumers have reached its end.
 //!
 //! A message alone could not invalidate a snapshot: a client may see a Produce response and send a Fetch
 //! before that message arrives. So the owner first marks the snapshot stale, in shared memory.
@@ -11,13 +11,6 @@ use protocol::{LeaderEpoch, Offset};
 use super::atomic::{AtomicBool, AtomicU32, AtomicU64};
 use super::ids::{CoreId, PartitionKey};
 
-/// Followers and consumers have separate snapshots, since an append concerns only followers.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct IdleKey {
-    pub partition: PartitionKey,
-    pub is_for_followers: bool,
-}
-
 /// Everything that the result of a fetch at the end of a partition depends on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct EndState {
@@ -26,14 +19,12 @@ pub struct EndState {
     pub log_start: Offset,
     pub lso: Offset,
     pub hw: Offset,
-    /// The log end offset for followers, and the high watermark for consumers.
-    pub end: Offset,
 }
 
 /// A partition's state, which is current until the owner marks it stale.
 #[derive(Debug)]
 pub struct IdleSnapshot {
-    pub key: IdleKey,
+    pub key: PartitionKey,
     pub state: EndState,
     is_stale: AtomicBool,
     /// A bit for each of the first 128 shards, set once a fetch or a session there has waited for a change.
@@ -42,7 +33,7 @@ pub struct IdleSnapshot {
 
 /// For each shard, the count of stale snapshots whose `Mesh::SnapshotStale` it has not handled yet.
 ///
-/// The partition indexes of consumers' snapshots are listed too, so that a fetch need not scan its session.
+/// Their partition indexes are listed too, so that a fetch need not scan its session.
 /// Any shard adds to a list, but only the notified shard reads it and removes from it.
 #[derive(Clone)]
 pub struct StaleCounts(Arc<[StaleCount]>);
@@ -51,7 +42,7 @@ pub struct StaleCounts(Arc<[StaleCount]>);
 #[repr(align(128))]
 struct StaleCount {
     all: AtomicU32,
-    /// Consumers' snapshots that found `listed` full.
+    /// Snapshots that found `listed` full.
     unlisted: AtomicU32,
     /// Each is a partition index plus one, or 0 if it is free.
     listed: [AtomicU32; LISTED_COUNT_MAX],
@@ -62,7 +53,7 @@ const LISTED_COUNT_MAX: usize = 30;
 
 impl IdleSnapshot {
     #[must_use]
-    pub fn new(key: IdleKey, state: EndState) -> Self {
+    pub fn new(key: PartitionKey, state: EndState) -> Self {
         Self { key, state, is_stale: AtomicBool::new(false), awaited_by: Default::default() }
     }
 
@@ -103,18 +94,18 @@ impl StaleCounts {
         Self((0..shards).map(|_| StaleCount::default()).collect())
     }
 
-    pub fn on_sent(&self, to: CoreId, key: IdleKey) {
+    pub fn on_sent(&self, to: CoreId, key: PartitionKey) {
         let count = &self.0[usize::from(to.0)];
         count.all.fetch_add(1, Release);
-        if !key.is_for_followers && !count.replace(0, key.partition.partition.0 as u32 + 1) {
+        if !count.replace(0, key.partition.0 as u32 + 1) {
             count.unlisted.fetch_add(1, Release);
         }
     }
 
     /// An unlisted snapshot may remove the entry of another with the same index, which becomes unlisted.
-    pub fn on_handled(&self, core: CoreId, key: IdleKey) {
+    pub fn on_handled(&self, core: CoreId, key: PartitionKey) {
         let count = &self.0[usize::from(core.0)];
-        if !key.is_for_followers && !count.replace(key.partition.partition.0 as u32 + 1, 0) {
+        if !count.replace(key.partition.0 as u32 + 1, 0) {
             count.unlisted.fetch_sub(1, Release);
         }
         count.all.fetch_sub(1, Release);
@@ -125,7 +116,7 @@ impl StaleCounts {
         self.0[usize::from(to.0)].all.load(Acquire) > 0
     }
 
-    /// The partition indexes of the consumers' notifications in flight. `None` if there are too many.
+    /// The partition indexes of the notifications in flight. `None` if there are too many.
     #[must_use]
     pub fn partition_indexes(&self, core: CoreId) -> Option<impl Iterator<Item = i32>> {
         let count = &self.0[usize::from(core.0)];
@@ -154,16 +145,13 @@ mod tests {
         let (mut in_flight, mut has_overflowed) = (Vec::new(), false);
         for step in 0..2_000 {
             if in_flight.is_empty() || (step % 400 < 150) != rng.one_in(4) {
-                let partition =
-                    PartitionKey { topic: Uuid::ZERO, partition: PartitionIndex(rng.below(20) as i32) };
-                let key = IdleKey { partition, is_for_followers: rng.one_in(4) };
+                let key = PartitionKey { topic: Uuid::ZERO, partition: PartitionIndex(rng.below(20) as i32) };
                 counts.on_sent(core, key);
                 in_flight.push(key);
             } else {
                 counts.on_handled(core, in_flight.swap_remove(rng.below(in_flight.len() as u64) as usize));
             }
-            let of_consumers = in_flight.iter().filter(|key| !key.is_for_followers);
-            let mut expected: Vec<_> = of_consumers.map(|key| key.partition.partition.0).collect();
+            let mut expected: Vec<_> = in_flight.iter().map(|key| key.partition.0).collect();
             let Some(mut listed) = counts.partition_indexes(core).map(Vec::from_iter) else {
                 assert!(!expected.is_empty());
                 has_overflowed = true;

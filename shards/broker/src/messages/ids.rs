@@ -141,9 +141,8 @@ pub enum RequesterKind {
     Client { conn: ConnId, sequence: u32 },
     /// An internal caller, such as a coordinator.
     Internal(Token),
-    /// A fetch session, which only waits for idle partitions. `topic` is the session's own number for the
-    /// topic, and `row` is the partition index.
-    FetchSession { id: i32, topic: u64 },
+    /// A fetch session, which only waits for idle partitions. `row` is the index of its member.
+    FetchSession { id: i32 },
 }
 
 const _: () = assert!(size_of::<Requester>() == 24);
@@ -151,8 +150,8 @@ const _: () = assert!(size_of::<Requester>() == 24);
 impl Requester {
     /// One idle partition of a fetch session.
     #[must_use]
-    pub fn of_session(core: CoreId, id: i32, topic: u64, partition: i32) -> Self {
-        Self { kind: RequesterKind::FetchSession { id, topic }, row: partition as u32, core }
+    pub fn of_session(core: CoreId, id: i32, index: u32) -> Self {
+        Self { kind: RequesterKind::FetchSession { id }, row: index, core }
     }
 
     /// One partition's entry in a client request.

@@ -18,7 +18,6 @@ use storage::producers::Sequences;
 use super::checkpoint::CheckpointEntries;
 use super::coordinator::CoordinatorRequest;
 use super::fetch_session::SessionTransfer;
-use super::idle::IdleKey;
 use super::ids::{CoreId, PartitionKey, Requester, Token};
 use super::partition::{NewRecords, PartitionRequest, ShardResponse};
 use super::quota::QuotaMeter;
@@ -66,7 +65,7 @@ pub enum Mesh {
         key: PartitionKey,
     },
     /// An idle partition has changed. Sent once to each shard that has received its snapshot.
-    SnapshotStale(IdleKey, Option<Box<NewRecords>>),
+    SnapshotStale(PartitionKey, Option<Box<NewRecords>>),
     FetchSession(SessionTransfer),
     Share(Box<ShareMessage>),
     /// To every shard; to shard 0 alone if only the offset has changed.

@@ -217,6 +217,9 @@ pub struct FetchingReplica {
     pub hw: Offset,
     /// False when a parked fetch is retried: its values may be stale by then.
     pub is_fresh: bool,
+    /// The id of the fetch session and the partition's index in it, if the session waits for the partition
+    /// at the log end; otherwise the id is 0.
+    pub session: (i32, u32),
 }
 
 /// Each variant responds to the request of the same name.
@@ -299,7 +302,7 @@ pub struct FetchResult {
     pub tail: Option<Arc<TailBytes>>,
     pub alternative: Option<Box<Alternative>>,
     pub readiness: Readiness,
-    /// Set if a client has reached the end of the partition. It then waits on its own shard. Beside a plan
+    /// Set if a consumer has reached the end of the partition. It then waits on its own shard. Beside a plan
     /// it is meant for the client's next fetch, and the receiving shard moves it into its cache.
     pub idle: Option<Arc<IdleSnapshot>>,
     /// For `read_committed`: the aborted transactions in the range.
@@ -310,6 +313,8 @@ pub struct FetchResult {
     pub preferred: BrokerId,
     /// The bytes count against the leader's replication throttle.
     pub is_throttled: bool,
+    /// A reassignment is adding replicas.
+    pub is_reassigned: bool,
 }
 
 /// The records that have made a consumers' snapshot stale. They come with the notification, which saves
@@ -396,6 +401,8 @@ pub enum Readiness {
     Final,
     /// The owning shard has registered a watch, which fires when there is more to read.
     Watching,
+    /// A follower is at the log end, and the owning shard has registered a watch for its session.
+    Idle,
     /// The fetch must complete now, with or without records.
     Urgent,
 }

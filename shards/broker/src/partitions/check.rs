@@ -38,6 +38,15 @@ impl Partitions {
         })
     }
 
+    #[must_use]
+    pub fn is_watched_by(&self, key: PartitionKey, requester: Requester) -> bool {
+        match self.entries.get(&key).map(|entry| &entry.state) {
+            Some(ReplicaState::Open(it)) => it.watches.iter().any(|watch| watch.requester == requester),
+            // The log closes for a shutdown.
+            _ => self.are_closing(),
+        }
+    }
+
     /// The requesters that have a watch on a partition.
     pub fn watchers(&self) -> impl Iterator<Item = Requester> {
         self.open().flat_map(|partition| partition.watches.iter().map(|watch| watch.requester))

@@ -225,6 +225,7 @@ impl Partitions {
     }
 
     /// Handles a request to one partition. Returns `None` if the response comes later, in `responses`.
+    #[inline(always)]
     pub fn handle_request(
         &mut self,
         now: Now,
@@ -234,15 +235,23 @@ impl Partitions {
         request: PartitionRequest,
         effects: &mut Effects,
     ) -> Option<ShardResponse> {
-        // These two look the partition up themselves, so that the hot path does it once.
         match request {
-            PartitionRequest::Produce { .. } => {
-                return self.produce(now, node, requester, key, request, effects);
-            }
-            PartitionRequest::Fetch(params) => return self.fetch(now, node, requester, key, params, effects),
-            PartitionRequest::Subscribe => return Some(self.subscribe(requester, key)),
-            _ => {}
+            PartitionRequest::Produce { .. } => self.produce(now, node, requester, key, request, effects),
+            PartitionRequest::Fetch(params) => self.fetch(now, node, requester, key, params, effects),
+            PartitionRequest::Subscribe => Some(self.subscribe(requester, key)),
+            _ => self.handle_other(now, node, requester, key, request, effects),
         }
+    }
+
+    fn handle_other(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        requester: Requester,
+        key: PartitionKey,
+        request: PartitionRequest,
+        effects: &mut Effects,
+    ) -> Option<ShardResponse> {
         let Some(partition) = serving(&mut self.entries, &self.lifecycle, &self.page_cache, key) else {
             return self.wait_or_reject(now, node, requester, key, request);
         };
@@ -496,7 +505,7 @@ impl Partitions {
                 let requested = search.fetch_params();
                 let mut step = search.step(partition, &input);
                 if let (Some(request), Step::Done(ShardResponse::Fetch(result))) = (requested, &mut step) {
-                    partition.maybe_watch(&request, requester, result);
+                    partition.maybe_watch(&request, requester, result, &mut self.fired);
                 }
                 if let Some(response) = self.continue_search(node, key, requester, step, effects) {
                     self.responses.push((requester, response));

@@ -139,8 +139,7 @@ pub struct Partition {
     /// `acks=1` never waits for replicas.
     produces: [VecDeque<Produce>; 2],
     pub(super) watches: Vec<Watch>,
-    /// For consumers and for followers.
-    pub(super) shard_watches: [Option<Box<ShardWatch>>; 2],
+    pub(super) shard_watch: Option<Box<ShardWatch>>,
     /// A failed write or a follower's divergent tail is being truncated. No batch is planned meanwhile.
     pub(super) is_rolling_back: bool,
     /// The start time of the sync in flight.
@@ -184,7 +183,7 @@ impl Partition {
             write_in_flight: None,
             produces: Default::default(),
             watches: Vec::new(),
-            shard_watches: [None, None],
+            shard_watch: None,
             is_rolling_back: false,
             syncing: None,
         }
@@ -711,7 +710,7 @@ impl Partition {
                 "{key:?}: a response is overdue"
             );
         }
-        self.check_shard_watches();
+        self.check_shard_watch();
         for watch in &self.watches {
             assert!(self.end_for(watch.end) <= watch.seen, "{key:?}: a watch has not fired");
             assert!(log.log_start() <= watch.from, "{key:?}: a watch is below the log start");

@@ -2,7 +2,8 @@
 //!
 //! Results are file ranges. A watch fires once: when more records are readable, the fetch offset
 //! is deleted, or the role changes. A follower's watch also fires on a new high watermark or log start
-//! offset. Clients at the end of a partition share the watch of their shard (`shard_watches`).
+//! offset. At the log end that watch belongs to the follower's session, and the follower's next session
+//! displaces it. Consumers at the end of a partition share the watch of their shard (`shard_watches`).
 //!
 //! Invariant: no consumer with a rack waits on a follower that may never get the next record. It would stay
 //! there for its `metadata.max.age.ms`, so it gets NOT_LEADER_OR_FOLLOWER and returns to the leader. A client
@@ -22,10 +23,10 @@ use super::search::Search;
 use super::{Partitions, serving};
 
 use crate::messages::effect::Effects;
-use crate::messages::idle::IdleKey;
 use crate::messages::ids::{CoreId, PartitionKey, Requester, RequesterKind};
 use crate::messages::partition::{
-    Alternative, FetchParams, FetchResult, FetchedBy, PartitionRequest, ReadEnd, Readiness, ShardResponse,
+    Alternative, FetchParams, FetchResult, FetchedBy, FetchingReplica, PartitionRequest, ReadEnd, Readiness,
+    ShardResponse,
 };
 use crate::node::Node;
 
@@ -39,6 +40,8 @@ pub(super) struct Watch {
     pub from: Offset,
     /// The readable end when the watch was left.
     pub seen: Offset,
+    /// The follower whose session is the requester, if that is a session.
+    follower: BrokerId,
 }
 
 /// The memory that a watch uses, in bytes.
@@ -48,7 +51,7 @@ pub const WATCH_SIZE: usize = size_of::<Watch>();
 pub enum Fired {
     Request(Requester),
     /// This shard's snapshot of an idle partition is stale. Has its high watermark if consumers waited there.
-    Shard(CoreId, IdleKey, Option<Offset>),
+    Shard(CoreId, PartitionKey, Option<Offset>),
 }
 
 pub enum FetchStep {
@@ -140,6 +143,12 @@ impl Partition {
         if let Some(result) = self.validate_fetch(params) {
             return FetchStep::Done(result);
         }
+        self.locate(params, unknown_end)
+    }
+
+    /// Locates the records for a valid fetch.
+    #[inline(always)]
+    fn locate(&mut self, params: &FetchParams, unknown_end: UnknownEnd) -> FetchStep {
         let limit = self.end_for(params.end());
         let offset = params.offset;
         if params.end() == ReadEnd::LogEnd
@@ -223,8 +232,8 @@ impl Partition {
             aborted: committed.then(Box::default),
             end: self.log.end(),
             preferred: BrokerId::NONE,
-
             is_throttled: false,
+            is_reassigned: self.assignment.is_reassigned,
         }
     }
 
@@ -244,6 +253,7 @@ impl Partition {
         params: &FetchParams,
         requester: Requester,
         result: &mut FetchResult,
+        fired: &mut Vec<Fired>,
     ) {
         if result.error != ErrorCode::None {
             return;
@@ -253,23 +263,52 @@ impl Partition {
         if let FetchedBy::Follower(replica) = &params.by {
             from = result.log_start;
             // A follower's high watermark goes no further than its log.
-            if replica.hw < params.offset {
-                hw = replica.hw.max(result.hw);
-            }
-            let is_awaited = !self.deletions.is_empty() && (Offset::ZERO..from).contains(&replica.log_start);
-            if is_awaited {
-                (result.readiness, result.idle) = (Readiness::Urgent, None);
+            if result.hw < params.offset {
+                hw = result.hw;
             }
             result.is_throttled = self.assignment.is_throttled;
+            if !self.deletions.is_empty() && (Offset::ZERO..from).contains(&replica.log_start) {
+                result.readiness = Readiness::Urgent;
+            } else if replica.session.0 != 0
+                && params.watch_below > 0
+                && params.offset == self.log.end()
+                && result.alternative.is_none()
+            {
+                result.readiness = Readiness::Idle;
+                return self.watch_for_session(replica, requester.core, fired);
+            }
         }
         if i64::from(found) < i64::from(params.watch_below)
             && result.readiness != Readiness::Urgent
             && result.idle.is_none()
         {
             let end = params.end();
-            self.watches.push(Watch { requester, end, hw, from, seen: self.end_for(end) });
+            self.watches.push(Watch {
+                requester,
+                end,
+                hw,
+                from,
+                seen: self.end_for(end),
+                follower: BrokerId::NONE,
+            });
             result.readiness = Readiness::Watching;
         }
+    }
+
+    /// Leaves the watch of a follower's session. A new fetch displaces the watches of the follower's other
+    /// sessions, which are gone or about to forget the partition. They fire in case neither is so, and the
+    /// retries that this causes displace nothing.
+    #[inline]
+    fn watch_for_session(&mut self, replica: &FetchingReplica, shard: CoreId, fired: &mut Vec<Fired>) {
+        let requester = Requester::of_session(shard, replica.session.0, replica.session.1);
+        if self.watches.iter().any(|watch| watch.follower == replica.id) {
+            let is_displaced =
+                |it: &mut Watch| it.requester == requester || (replica.is_fresh && it.follower == replica.id);
+            let others = self.watches.extract_if(.., is_displaced).filter(|it| it.requester != requester);
+            fired.extend(others.map(|watch| Fired::Request(watch.requester)));
+        }
+        let (hw, from, seen) = (self.hw(), self.log.log_start(), self.log.end());
+        self.watches.push(Watch { requester, end: ReadEnd::LogEnd, hw, from, seen, follower: replica.id });
     }
 
     /// Removes the watches of a completed fetch. Returns whether there were any.
@@ -281,13 +320,13 @@ impl Partition {
 
     pub(super) fn fire_all(&mut self, fired: &mut Vec<Fired>) {
         fired.extend(self.watches.drain(..).map(|watch| Fired::Request(watch.requester)));
-        self.shard_watches.iter_mut().flatten().for_each(|watch| watch.fire(fired));
+        self.shard_watch.iter_mut().for_each(|watch| watch.fire(fired));
     }
 
     /// Fires the watches whose readable end has advanced or whose fetch offset was deleted, and all those of
     /// a follower that does not keep up.
     pub fn fire(&mut self, fired: &mut Vec<Fired>) {
-        self.fire_shard_watches(fired);
+        self.fire_shard_watch(fired);
         if self.watches.is_empty() {
             return;
         }
@@ -309,7 +348,7 @@ impl Partition {
 impl Partitions {
     /// Plans the read of a fetch, and leaves a watch if the fetch waits. Returns `None` if a search has to
     /// run first.
-    #[inline]
+    #[inline(never)]
     pub(super) fn fetch(
         &mut self,
         now: Now,
@@ -323,26 +362,37 @@ impl Partitions {
             return self.wait_or_reject(now, node, requester, key, PartitionRequest::Fetch(request));
         };
         node.metrics.topics.of(partition.metrics_slot).fetches += 1;
-        let partition = match &request.by {
-            FetchedBy::Follower(replica) => match self.on_follower(now, node, key, &request, replica) {
-                Some(result) => return Some(ShardResponse::Fetch(result)),
-                None => self.entries.get_mut(&key).and_then(Entry::open).expect("a fetch closes no log"),
-            },
-            FetchedBy::Consumer { neighbour: Some(neighbour) } => {
-                if let Some(preferred) = partition.preferred_read_replica(node, *neighbour, request.offset)
-                    && partition.validate_fetch(&request).is_none()
-                {
-                    return Some(ShardResponse::Fetch(FetchResult {
-                        preferred,
-                        readiness: Readiness::Urgent,
-                        ..partition.empty_result(false)
-                    }));
-                }
-                partition
+        let partition = if let FetchedBy::Follower(replica) = &request.by {
+            if let Some(result) = partition.validate_follower(node, &request, replica) {
+                self.on_follower_rejected(now, node, key, &request, replica);
+                return Some(ShardResponse::Fetch(result));
             }
-            _ => partition,
+            let (proposed, responses) = (&mut self.replication.proposed, &mut self.responses);
+            if replica.is_fresh
+                && partition.acknowledge(now, node, replica, request.offset, proposed, responses)
+            {
+                partition.fire(&mut self.fired);
+                self.schedule.add_changed(partition);
+            }
+            if !partition.is_unsettled() {
+                partition
+            } else if let Some(result) = self.settle_follower(now, node, key, replica.id, request.offset) {
+                return Some(ShardResponse::Fetch(result));
+            } else {
+                self.entries.get_mut(&key).and_then(Entry::open).expect("a fetch closes no log")
+            }
+        } else if let Some(result) = partition.validate_fetch(&request) {
+            return Some(ShardResponse::Fetch(result));
+        } else if let FetchedBy::Consumer { neighbour: Some(neighbour) } = request.by
+            && let Some(preferred) = partition.preferred_read_replica(node, neighbour, request.offset)
+        {
+            let result =
+                FetchResult { preferred, readiness: Readiness::Urgent, ..partition.empty_result(false) };
+            return Some(ShardResponse::Fetch(result));
+        } else {
+            partition
         };
-        match partition.fetch(&request, UnknownEnd::LookUp) {
+        match partition.locate(&request, UnknownEnd::LookUp) {
             FetchStep::Done(mut result) => {
                 if let Some(plan) = result.plan.as_ref().filter(|plan| !plan.resident) {
                     self.page_cache.pass(u64::from(plan.len));
@@ -353,7 +403,7 @@ impl Partitions {
                     let (log, plan) = (&mut partition.tail, result.plan.as_ref());
                     result.tail = self.tail.on_fetch(now.mono, log, plan, request.max_bytes);
                 }
-                partition.maybe_watch(&request, requester, &mut result);
+                partition.maybe_watch(&request, requester, &mut result, &mut self.fired);
                 if requester.core != self.core && result.tail.is_some() {
                     partition.maybe_watch_for_next_fetch(&request, requester.core, counts, &mut result);
                 }
@@ -398,8 +448,8 @@ impl FetchResult {
             aborted: None,
             end: Offset::NONE,
             preferred: BrokerId::NONE,
-
             is_throttled: false,
+            is_reassigned: false,
         }
     }
 }

@@ -1,13 +1,13 @@
 //! The watches that shards hold on an idle partition. `api/fetch/idle_cache.rs` is the other side.
 //!
-//! A client's fetch at the end of the partition gets a snapshot in place of a watch of its own, and its shard
-//! is notified once when the snapshot becomes stale. Such a watch is never cancelled.
+//! A consumer's fetch at the end of the partition gets a snapshot in place of a watch of its own, and its
+//! shard is notified once when the snapshot becomes stale. Such a watch is never cancelled.
 //!
 //! A consumer that keeps up from another shard costs one message per batch instead of five: the notification
 //! carries the new records and the next snapshot. That stops with the first snapshot that nothing waits on.
 //!
 //! Invariants:
-//! - a partition has at most two watches per shard, however many clients fetch it;
+//! - a partition has at most one watch per shard, however many consumers fetch it;
 //! - between two events, a snapshot that is not marked stale equals the partition's state.
 
 use std::sync::Arc;
@@ -19,8 +19,8 @@ use super::Partitions;
 use super::lifecycle::Entry;
 use super::partition::{Partition, Role};
 use super::reads::Fired;
-use crate::messages::idle::{EndState, IdleKey, IdleSnapshot, StaleCounts};
-use crate::messages::ids::{CoreId, Requester, RequesterKind};
+use crate::messages::idle::{EndState, IdleSnapshot, StaleCounts};
+use crate::messages::ids::{CoreId, PartitionKey, Requester, RequesterKind};
 use crate::messages::partition::{FetchParams, FetchResult, NewRecords, ReadEnd};
 
 /// The shards that hold one snapshot.
@@ -48,14 +48,14 @@ impl Partitions {
         &mut self,
         now: Mono,
         shard: CoreId,
-        key: IdleKey,
+        key: PartitionKey,
         from: Offset,
     ) -> Option<Box<NewRecords>> {
         if self.are_closing() {
             return None;
         }
-        let partition = self.entries.get_mut(&key.partition).and_then(Entry::open)?;
-        let state = partition.end_state(key).filter(|state| from < state.hw && state.lso == state.hw)?;
+        let partition = self.entries.get_mut(&key).and_then(Entry::open)?;
+        let state = partition.end_state().filter(|state| from < state.hw && state.lso == state.hw)?;
         let log = &mut partition.log;
         log.enter_age(self.page_cache.age());
         let Ok(Located::Range(plan)) = log.locate(from, i32::MAX as u32, state.hw, true) else { return None };
@@ -63,13 +63,14 @@ impl Partitions {
             return None;
         }
         let tail = self.tail.on_fetch(now, &mut partition.tail, Some(&plan), i32::MAX)?;
-        let snapshot = partition.watch_for_shard(shard, key, state, &self.identity.shared.stale_counts);
+        let snapshot = partition.watch_for_shard(shard, state, &self.identity.shared.stale_counts);
         Some(Box::new(NewRecords { from, snapshot, plan, tail }))
     }
 }
 
 impl Partition {
-    /// Adds a snapshot to the result of a client's fetch that has reached the end of the partition.
+    /// Adds a snapshot to the result of a consumer's fetch that has reached the end of the partition.
+    #[inline]
     pub(super) fn maybe_watch_for_shard(
         &mut self,
         params: &FetchParams,
@@ -77,17 +78,15 @@ impl Partition {
         counts: &StaleCounts,
         result: &mut FetchResult,
     ) {
-        let key = IdleKey { partition: self.key, is_for_followers: params.end() == ReadEnd::LogEnd };
-        if params.offset < self.end_for(params.end())
-            || result.error != ErrorCode::None
-            || result.alternative.is_some()
-            || !matches!(requester.kind, RequesterKind::Client { .. })
-            || (key.is_for_followers && params.watch_below == 0)
+        if params.end() != ReadEnd::LogEnd
+            && (self.end_for(params.end())..=self.hw()).contains(&params.offset)
+            && result.error == ErrorCode::None
+            && result.alternative.is_none()
+            && matches!(requester.kind, RequesterKind::Client { .. })
+            && let Some(state) = self.end_state()
         {
-            return;
+            result.idle = Some(self.watch_for_shard(requester.core, state, counts));
         }
-        let Some(state) = self.end_state(key).filter(|state| params.offset <= state.end) else { return };
-        result.idle = Some(self.watch_for_shard(requester.core, key, state, counts));
     }
 
     /// Adds a snapshot to a consumer's last records, so that its next fetch needs no message.
@@ -98,24 +97,17 @@ impl Partition {
         counts: &StaleCounts,
         result: &mut FetchResult,
     ) {
-        let key = IdleKey { partition: self.key, is_for_followers: false };
         if params.end() != ReadEnd::LogEnd
             && result.plan.as_ref().is_some_and(|plan| i64::from(plan.len) < i64::from(params.max_bytes))
-            && let Some(state) = self.end_state(key)
+            && let Some(state) = self.end_state()
         {
-            result.idle = Some(self.watch_for_shard(shard, key, state, counts));
+            result.idle = Some(self.watch_for_shard(shard, state, counts));
         }
     }
 
-    fn watch_for_shard(
-        &mut self,
-        shard: CoreId,
-        key: IdleKey,
-        state: EndState,
-        counts: &StaleCounts,
-    ) -> Arc<IdleSnapshot> {
-        let snapshot = || IdleSnapshot::new(key, state);
-        let watch = self.shard_watches[usize::from(key.is_for_followers)].get_or_insert_with(|| {
+    fn watch_for_shard(&mut self, shard: CoreId, state: EndState, counts: &StaleCounts) -> Arc<IdleSnapshot> {
+        let snapshot = || IdleSnapshot::new(self.key, state);
+        let watch = self.shard_watch.get_or_insert_with(|| {
             Box::new(ShardWatch {
                 snapshot: Arc::new(snapshot()),
                 shards: Vec::new(),
@@ -134,37 +126,35 @@ impl Partition {
         Arc::clone(&watch.snapshot)
     }
 
-    pub(super) fn fire_shard_watches(&mut self, fired: &mut Vec<Fired>) {
-        for index in 0..self.shard_watches.len() {
-            if self.shard_watches[index].as_ref().is_some_and(|watch| self.must_fire(watch))
-                && let Some(watch) = &mut self.shard_watches[index]
-            {
-                watch.fire(fired);
-            }
+    #[inline]
+    pub(super) fn fire_shard_watch(&mut self, fired: &mut Vec<Fired>) {
+        if self.shard_watch.as_ref().is_some_and(|watch| self.must_fire(watch))
+            && let Some(watch) = &mut self.shard_watch
+        {
+            watch.fire(fired);
         }
     }
 
-    pub(super) fn check_shard_watches(&self) {
-        for watch in self.shard_watches.iter().flatten() {
-            let (snapshot, state) = (&watch.snapshot, self.end_state(watch.snapshot.key));
+    pub(super) fn check_shard_watch(&self) {
+        if let Some(watch) = &self.shard_watch {
+            let (snapshot, state) = (&watch.snapshot, self.end_state());
             assert!(!self.must_fire(watch), "{snapshot:?} has missed the change to {state:?}");
             assert_eq!(snapshot.is_stale(), watch.shards.is_empty(), "{snapshot:?}");
         }
     }
 
     fn must_fire(&self, watch: &ShardWatch) -> bool {
-        !watch.shards.is_empty() && self.end_state(watch.snapshot.key) != Some(watch.snapshot.state)
+        !watch.shards.is_empty() && self.end_state() != Some(watch.snapshot.state)
     }
 
     /// `None` if this replica serves no fetches at its end.
-    fn end_state(&self, key: IdleKey) -> Option<EndState> {
+    fn end_state(&self) -> Option<EndState> {
         let (leader_epoch, is_leader) = match self.role {
             Role::Leader(epoch) => (epoch, true),
             Role::Follower(_, epoch) if self.serves_as_follower() && self.is_keeping_up() => (epoch, false),
             Role::Follower(..) | Role::Offline => return None,
         };
         let (log_start, lso, hw) = (self.log.log_start(), self.end_for(ReadEnd::LastStable), self.hw());
-        let end = if key.is_for_followers { self.log.end() } else { hw };
-        Some(EndState { leader_epoch, is_leader, log_start, lso, hw, end })
+        Some(EndState { leader_epoch, is_leader, log_start, lso, hw })
     }
 }

@@ -140,7 +140,7 @@ impl Tail {
     }
 
     /// Notes a fetch of at most `max_bytes`, and returns bytes that cover its plan if the tail has them.
-    #[inline]
+    #[inline(always)]
     pub fn on_fetch(
         &mut self,
         now: Mono,

@@ -153,9 +153,11 @@ impl Partitions {
         key: PartitionKey,
         effects: &mut Effects,
     ) {
-        Schedule::mark_changed(self, key);
-        self.watch_produces(node, key);
         if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) {
+            self.schedule.add_changed(partition);
+            if let Some(deadline) = partition.next_expiry() {
+                node.timers.insert(deadline, Timer::ProduceTimeout(key));
+            }
             partition.stamp_written(now.mono);
             let dropped = partition.log.producers().dropped_count();
             if dropped != std::mem::replace(&mut partition.producers_dropped, dropped) {
@@ -165,22 +167,16 @@ impl Partitions {
                     vec![("partition", name), partition.epoch_field(), ("forgotten", dropped.to_string())];
                 effects.log(Level::Warn, what, fields);
             }
-            if let Some(plan) = partition.sync_due(now) {
+            let (plan, has_work) = (partition.sync_due(now), partition.log.has_pending_work());
+            self.schedule.add_unsynced(partition);
+            if let Some(plan) = plan {
                 self.sync(node, key, plan, effects);
             }
-            Schedule::mark_unsynced(self, key);
-            self.work(node, key, effects);
+            if has_work {
+                self.work(node, key, effects);
+            }
         }
         self.step(node, key, effects);
-    }
-
-    /// Sets the timer for Produce requests that wait for replicas.
-    fn watch_produces(&mut self, node: &mut Node, key: PartitionKey) {
-        if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open)
-            && let Some(deadline) = partition.next_expiry()
-        {
-            node.timers.insert(deadline, Timer::ProduceTimeout(key));
-        }
     }
 
     pub(super) fn expire_produces(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
@@ -188,7 +184,9 @@ impl Partitions {
             let before = self.responses.len();
             partition.expire_produces(now.mono, &mut self.responses);
             node.metrics.produces_expired += (self.responses.len() - before) as u64;
-            self.watch_produces(node, key);
+            if let Some(deadline) = partition.next_expiry() {
+                node.timers.insert(deadline, Timer::ProduceTimeout(key));
+            }
         }
     }
 

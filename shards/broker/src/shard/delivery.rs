@@ -14,8 +14,7 @@ use crate::api::requests::Requests;
 use crate::api::waiting::Wake;
 use crate::coordinators;
 use crate::messages::effect::{Effect, Effects};
-use crate::messages::idle::IdleKey;
-use crate::messages::ids::{ConnId, CoreId, Issuer, RequestRef, Requester, RequesterKind};
+use crate::messages::ids::{ConnId, CoreId, Issuer, PartitionKey, RequestRef, Requester, RequesterKind};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{NewRecords, ShardResponse};
 use crate::node::reconfigure::reconfigure_io;
@@ -75,19 +74,22 @@ impl Shard {
             let mut fired = std::mem::take(&mut self.fired);
             std::mem::swap(&mut fired, &mut self.partitions.fired);
             for watch in fired.drain(..) {
-                let (to, message) = match watch {
-                    Fired::Request(requester) => (requester.core, Mesh::WatchFired(requester)),
-                    Fired::Shard(shard, key, awaited) => {
-                        let records = awaited
-                            .filter(|_| shard != self.node.core)
-                            .and_then(|from| self.partitions.read_new_records(now.mono, shard, key, from));
-                        (shard, Mesh::SnapshotStale(key, records))
+                match watch {
+                    Fired::Request(requester) if requester.core == self.node.core => {
+                        self.fired(now, requester, effects);
                     }
-                };
-                if to == self.node.core {
-                    self.on_mesh(now, to, message, effects);
-                } else {
-                    effects.push(Effect::Mesh { to, message });
+                    Fired::Request(requester) => {
+                        effects
+                            .push(Effect::Mesh { to: requester.core, message: Mesh::WatchFired(requester) });
+                    }
+                    Fired::Shard(to, key, _) if to == self.node.core => {
+                        self.on_snapshot_stale(now, key, None, effects);
+                    }
+                    Fired::Shard(to, key, awaited) => {
+                        let records = awaited
+                            .and_then(|from| self.partitions.read_new_records(now.mono, to, key, from));
+                        effects.push(Effect::Mesh { to, message: Mesh::SnapshotStale(key, records) });
+                    }
                 }
             }
             self.fired = fired;
@@ -130,12 +132,8 @@ impl Shard {
     ) {
         match requester.kind {
             RequesterKind::Client { conn, sequence } => {
-                self.wake(
-                    now,
-                    RequestRef { conn, sequence },
-                    Wake::Response(requester.row, response),
-                    effects,
-                );
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.on_response(&mut turn, RequestRef { conn, sequence }, requester.row, response);
             }
             RequesterKind::FetchSession { .. } => {}
             RequesterKind::Internal(token) => match token.issuer() {
@@ -188,7 +186,7 @@ impl Shard {
     fn on_snapshot_stale(
         &mut self,
         now: Now,
-        key: IdleKey,
+        key: PartitionKey,
         records: Option<Box<NewRecords>>,
         effects: &mut Effects,
     ) {
@@ -207,9 +205,9 @@ impl Shard {
             RequesterKind::Client { conn, sequence } => {
                 self.wake(now, RequestRef { conn, sequence }, Wake::Fired(requester.row), effects);
             }
-            RequesterKind::FetchSession { id, topic } => {
+            RequesterKind::FetchSession { id } => {
                 let (requests, mut turn) = self.requests(now, effects);
-                requests.wake_idle_partition(&mut turn, id, topic, requester.row as i32);
+                requests.wake_idle_partition(&mut turn, id, requester.row);
             }
             RequesterKind::Internal(token) => match token.issuer() {
                 Issuer::Share => {

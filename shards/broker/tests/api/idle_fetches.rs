@@ -8,7 +8,7 @@ use ::metadata::records::{Record, Resource};
 use broker::api::fetch::wait::FetchWait;
 use broker::api::waiting::{Wait, Wake};
 use broker::messages::fetch_session::FetchPosition;
-use broker::messages::idle::{EndState, IdleKey, IdleSnapshot};
+use broker::messages::idle::{EndState, IdleSnapshot};
 use broker::messages::ids::PartitionKey;
 use broker::messages::partition::{FetchResult, ShardResponse};
 use broker::messages::request_head::RequestHead;
@@ -453,8 +453,8 @@ fn consumers_see_every_change_through_deletions_elections_and_connection_moves()
 fn changes_behind_open_transactions_do_not_delay_a_fetch_that_has_records_or_has_expired() {
     let (leader_epoch, end) = (LeaderEpoch(0), Offset(0));
     let partition = PartitionKey { topic: records::uuid(1), partition: PartitionIndex(0) };
-    let state = EndState { leader_epoch, is_leader: true, log_start: end, lso: end, hw: end, end };
-    let snapshot = Arc::new(IdleSnapshot::new(IdleKey { partition, is_for_followers: false }, state));
+    let state = EndState { leader_epoch, is_leader: true, log_start: end, lso: end, hw: end };
+    let snapshot = Arc::new(IdleSnapshot::new(partition, state));
     let idle = || FetchResult { idle: Some(Arc::clone(&snapshot)), ..FetchResult::error(ErrorCode::None) };
     let position = FetchPosition {
         offset: end,
@@ -467,7 +467,7 @@ fn changes_behind_open_transactions_do_not_delay_a_fetch_that_has_records_or_has
     for (now, len, completes) in [(Mono(0), 99, false), (Mono(0), 100, true), (Mono(1), 99, true)] {
         let mut fetch = FetchWait::new(RequestHead { key: ApiKey::Fetch, version: 12, correlation_id: 0 });
         (fetch.deadline, fetch.min_bytes, fetch.missing) = (Mono(1), 100, 3);
-        (0..3).for_each(|index| fetch.add_entry(0, index, position, Some(partition), 0));
+        (0..3).for_each(|index| fetch.add_entry(0, index, position, Some(partition), Default::default()));
         let plan = Some(ReadRange {
             file: FileHandle::new("log".into()),
             segment: SegmentId { base: end, copy: 0 },
@@ -484,7 +484,7 @@ fn changes_behind_open_transactions_do_not_delay_a_fetch_that_has_records_or_has
         let mut wait = Wait::Fetch(fetch);
         let has_completed = [0, 1, 0, 1].into_iter().any(|row| {
             assert_eq!(wait.absorb(now, Wake::Fired(row)).is_none(), completes);
-            wait.absorb(now, Wake::Response(1 - row, ShardResponse::Fetch(idle()))).is_some()
+            wait.fill(now, 1 - row, ShardResponse::Fetch(idle())).is_some()
         });
         assert_eq!(has_completed, completes);
     }

@@ -12,7 +12,7 @@ use super::session::Opening;
 use super::wait::{FetchEntry, FetchWait};
 use crate::api::Cx;
 use crate::messages::client::Client;
-use crate::messages::fetch_session::{CachedPartition, FetchPosition, FetchSession, TopicRef, session_size};
+use crate::messages::fetch_session::{FetchPosition, FetchSession, Slot, TopicRef, session_size};
 use crate::messages::ids::PartitionKey;
 use crate::messages::partition::FetchResult;
 use crate::metrics::TopicSlot;
@@ -20,25 +20,27 @@ use crate::node::{Node, TopicEntry};
 
 /// Builds the partition entries from the request, or from the session that it continues.
 pub fn collect(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening, fetch: &mut FetchWait) {
-    let update = update_session(cx, request, opening, fetch);
+    let is_over = update_session(cx, request, opening, fetch);
     let topics = Topics {
         node: cx.node,
         client: cx.client,
         by_id: cx.head.version >= 13,
         is_replica: fetch.is_from_follower(),
     };
-    if let Some(SessionUpdate { is_over, skips_idle }) = update
-        && let Some(session) = cx.fetch_sessions.get(fetch.session)
-    {
-        collect_from_session(&topics, session, skips_idle, fetch);
-        if is_over {
-            cx.fetch_sessions.remove(fetch.session);
-            (fetch.session, fetch.incremental) = (0, false);
-        }
-    } else {
+    let Some((is_over, session)) = is_over.and_then(|it| Some((it, cx.fetch_sessions.get(fetch.session)?)))
+    else {
         collect_from_request(&topics, request, &mut cx.scratch.fetched, fetch);
-    }
+        return reject_absent(&topics, fetch);
+    };
+    collect_from_session(&topics, session, fetch);
     reject_absent(&topics, fetch);
+    for entry in fetch.entries.iter().filter(|_| fetch.session_watches) {
+        session.members[entry.session_slot.index as usize].entry = entry.id;
+    }
+    if is_over {
+        cx.fetch_sessions.remove(fetch.session);
+        (fetch.session, fetch.incremental, fetch.session_watches) = (0, false, false);
+    }
 }
 
 /// The topics as one fetcher names and may read them. Each is looked up once, since names may be long and
@@ -68,19 +70,13 @@ impl<'a> Topics<'a> {
     }
 }
 
-struct SessionUpdate {
-    /// The session ends with this fetch.
-    is_over: bool,
-    skips_idle: bool,
-}
-
-/// Applies the request to its session. Returns `None` if it has none.
+/// Applies the request to its session, if it has one. Returns whether the session ends with this fetch.
 fn update_session(
     cx: &mut Cx<'_>,
     request: &FetchRequestView<'_>,
     opening: &Opening,
     fetch: &mut FetchWait,
-) -> Option<SessionUpdate> {
+) -> Option<bool> {
     let is_authorized_follower = cx.client.is_follower;
     // Counting decodes the request again, so it is done only for sessions.
     let count = || request.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>();
@@ -125,8 +121,8 @@ fn update_session(
         || (session.size() > size_before && cx.fetch_sessions.is_overfull());
     // The errors of an invalid request depend on idle partitions too.
     let is_valid = request.max_bytes >= 0 && (0..=1).contains(&request.isolation_level);
-    let skips_idle = idle_partitions::begin(cx, fetch, is_valid && !is_over);
-    Some(SessionUpdate { is_over, skips_idle })
+    idle_partitions::begin(cx, fetch, is_valid && !is_over);
+    Some(is_over)
 }
 
 fn collect_from_request(
@@ -143,61 +139,40 @@ fn collect_from_request(
         for partition in topic.partitions {
             if !is_repeated(fetch, seen, index, &mut mark, &partition) {
                 let key = key_in(known, partition.partition);
-                fetch.add_entry(index, partition.partition, position(&partition), key, 0);
+                fetch.add_entry(index, partition.partition, position(&partition), key, Slot::default());
             }
         }
     }
     seen.clear();
 }
 
-fn collect_from_session(
-    topics: &Topics<'_>,
-    session: &mut FetchSession,
-    skips_idle: bool,
-    fetch: &mut FetchWait,
-) {
-    let mut last: Option<(&Arc<TopicRef>, _, _)> = None;
-    let awake = skips_idle.then_some(std::mem::take(&mut session.awake));
-    let mut add = |session_slot, member| {
-        let member: &CachedPartition = member;
-        let (_, index, known) = *match &mut last {
-            Some(last) if Arc::ptr_eq(last.0, &member.topic) => last,
-            last => {
+fn collect_from_session(topics: &Topics<'_>, session: &mut FetchSession, fetch: &mut FetchWait) {
+    let mut last: Option<(u64, u32, Option<&Arc<TopicEntry>>)> = None;
+    let idle_topics = std::mem::take(&mut session.idle_topics);
+    session.take_awake(|slot, member| {
+        let (_, index, known) = match last {
+            Some(last @ (number, ..)) if number == member.number => last,
+            _ => {
                 let TopicRef { name, id } = &*member.topic;
-                let is_authorized = session.idle_topics.contains_key(&member.number);
+                let is_authorized = idle_topics.contains_key(&member.number);
                 let known = if is_authorized { topics.find(name, *id) } else { topics.readable(name, *id) };
-                last.insert((&member.topic, fetch.topic(name, *id, metrics_slot(known)), known))
+                *last.insert((member.number, fetch.topic(name, *id, metrics_slot(known)), known))
             }
         };
-        fetch.add_entry(
-            index,
-            member.partition,
-            member.position,
-            key_in(known, member.partition),
-            session_slot,
-        );
-    };
-    match awake {
-        Some(awake) => {
-            awake
-                .into_iter()
-                .filter_map(|at| Some((at, session.member(at)?)))
-                .for_each(|(at, it)| add(at, it));
-            fetch.has_idle_partitions = fetch.entries.len() < session.len();
-        }
-        None => session.members().for_each(|(session_slot, member)| add(session_slot, member)),
-    }
-    for index in 0..fetch.entries.len() {
-        let id = fetch.id(fetch.entries[index].topic);
-        let entry = &mut fetch.entries[index];
-        let was_there = session.find(entry.session_slot, entry.key.is_some());
-        if was_there && entry.key.is_none() && topics.by_id && topics.node.topic(id).is_none() {
+        let key = key_in(known, member.partition);
+        fetch.add_entry(index, member.partition, member.position, key, slot);
+        let was_there = member.find(key.is_some());
+        if was_there && key.is_none() && topics.by_id && topics.node.topic(member.topic.id).is_none() {
             // The session knew the topic by this id.
-            let mut result = FetchResult::error(ErrorCode::InconsistentTopicId);
-            result.aborted = Some(Box::default());
-            entry.result = Some(result);
+            let entry = fetch.entries.last_mut().expect("it was just added");
+            let aborted = Some(Box::default());
+            entry.result =
+                Some(FetchResult { aborted, ..FetchResult::error(ErrorCode::InconsistentTopicId) });
         }
-    }
+        true
+    });
+    session.idle_topics = idle_topics;
+    fetch.has_idle_partitions = fetch.entries.len() < session.len();
 }
 
 /// Whether the fetch already has this partition. If so, the first entry takes the later fetch position.

@@ -1,6 +1,6 @@
 //! A shard's snapshots of idle partitions, and the fetches and fetch sessions that wait for them to change.
 //!
-//! The shard holds one watch on the owner for all its clients (`partitions/shard_watches.rs`). A consumer's
+//! The shard holds one watch on the owner for all its consumers (`partitions/shard_watches.rs`). A consumer's
 //! fetch at the end of such a partition gets its result here, and starts and stops waiting without a message.
 //! One that names a last fetched epoch, or that may be redirected to its rack, always queries the owner.
 //!
@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use protocol::{ErrorCode, LeaderEpoch, Map};
 
-use crate::messages::idle::{EndState, IdleKey, IdleSnapshot};
+use crate::messages::idle::{EndState, IdleSnapshot};
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::{FetchParams, FetchResult, FetchedBy, NewRecords};
 
@@ -23,7 +23,7 @@ const ENTRIES_COUNT_MAX: usize = 50_000;
 
 #[derive(Default)]
 pub struct IdleCache {
-    entries: Map<IdleKey, Entry>,
+    entries: Map<PartitionKey, Entry>,
     /// Set only while their notification is handled, so that the cache holds no file and no part of a tail.
     new_records: Option<Box<NewRecords>>,
     /// The count of snapshots that were dropped because the cache was full.
@@ -42,12 +42,12 @@ impl IdleCache {
     #[inline]
     #[must_use]
     pub fn result(&self, partition: PartitionKey, params: &FetchParams) -> Option<FetchResult> {
-        // The owner tracks the fetches of followers, and it alone can detect divergence.
-        if matches!(params.by, FetchedBy::Follower(_)) || params.last_fetched_epoch.0 >= 0 {
+        // Only the owner can detect divergence.
+        if params.last_fetched_epoch.0 >= 0 {
             return None;
         }
-        let snapshot = &self.entries.get(&IdleKey { partition, is_for_followers: false })?.snapshot;
-        let EndState { leader_epoch, is_leader, log_start, lso, hw, end } = snapshot.state;
+        let snapshot = &self.entries.get(&partition)?.snapshot;
+        let EndState { leader_epoch, is_leader, log_start, lso, hw } = snapshot.state;
         let readable_end = if params.committed { lso } else { hw };
         let is_valid = (params.leader_epoch == LeaderEpoch::NONE || params.leader_epoch == leader_epoch)
             && (is_leader || matches!(params.by, FetchedBy::Consumer { .. }))
@@ -72,7 +72,7 @@ impl IdleCache {
             hw,
             lso,
             log_start,
-            end,
+            end: hw,
             aborted,
             idle,
             plan,
@@ -91,7 +91,7 @@ impl IdleCache {
         if snapshot.is_stale() {
             return false;
         }
-        if let Some(waiter) = waiter.filter(|_| !snapshot.key.is_for_followers) {
+        if let Some(waiter) = waiter {
             snapshot.mark_awaited_by(waiter.core);
         }
         if waiter.is_some() || self.entries.len() < ENTRIES_COUNT_MAX {
@@ -107,7 +107,7 @@ impl IdleCache {
         true
     }
 
-    pub fn remove_waiter(&mut self, key: IdleKey, waiter: Requester) {
+    pub fn remove_waiter(&mut self, key: PartitionKey, waiter: Requester) {
         let Some(Entry { waiters, .. }) = self.entries.get_mut(&key) else { return };
         waiters.retain(|(other, _)| *other != waiter);
         if waiters.capacity() > 4 * (waiters.len() + 1) {
@@ -120,7 +120,7 @@ impl IdleCache {
     }
 
     /// Removes and returns the waiters whose snapshot is stale.
-    pub fn take_stale(&mut self, key: IdleKey) -> impl Iterator<Item = Requester> + use<> {
+    pub fn take_stale(&mut self, key: PartitionKey) -> impl Iterator<Item = Requester> + use<> {
         let stale = match self.entries.entry(key) {
             hash_map::Entry::Vacant(_) => Vec::new(),
             hash_map::Entry::Occupied(entry) if entry.get().snapshot.is_stale() => entry.remove().waiters,
@@ -136,7 +136,7 @@ impl IdleCache {
     }
 
     #[must_use]
-    pub fn has_waiter(&self, key: IdleKey, waiter: Requester) -> bool {
+    pub fn has_waiter(&self, key: PartitionKey, waiter: Requester) -> bool {
         self.entries.get(&key).is_some_and(|entry| entry.waiters.iter().any(|(other, _)| *other == waiter))
     }
 }
@@ -151,13 +151,13 @@ mod tests {
     fn snapshot(index: usize) -> Arc<IdleSnapshot> {
         let partition = PartitionKey { topic: Uuid::ZERO, partition: PartitionIndex(index as i32) };
         let (leader_epoch, end) = (LeaderEpoch(0), Offset(0));
-        let state = EndState { leader_epoch, is_leader: true, log_start: end, lso: end, hw: end, end };
-        Arc::new(IdleSnapshot::new(IdleKey { partition, is_for_followers: false }, state))
+        let state = EndState { leader_epoch, is_leader: true, log_start: end, lso: end, hw: end };
+        Arc::new(IdleSnapshot::new(partition, state))
     }
 
     #[test]
     fn a_full_idle_cache_keeps_an_extra_partition_only_while_a_fetch_waits_on_it() {
-        let (mut cache, waiter) = (IdleCache::default(), Requester::of_session(CoreId(0), 1, 0, 0));
+        let (mut cache, waiter) = (IdleCache::default(), Requester::of_session(CoreId(0), 1, 0));
         assert!((1..ENTRIES_COUNT_MAX + 10).all(|index| cache.insert(&snapshot(index), None)));
         let further = snapshot(0);
         cache.insert(&further, Some(waiter));
@@ -169,7 +169,7 @@ mod tests {
     #[test]
     fn a_late_notification_wakes_only_fetches_that_wait_on_the_stale_partition_snapshot() {
         let (mut cache, older, newer) = (IdleCache::default(), snapshot(0), snapshot(0));
-        let [first, second] = [1, 2].map(|id| Requester::of_session(CoreId(0), id, 0, 0));
+        let [first, second] = [1, 2].map(|id| Requester::of_session(CoreId(0), id, 0));
         cache.insert(&older, Some(first));
         older.mark_stale();
         assert!(!cache.insert(&older, Some(second)));

@@ -1,8 +1,9 @@
 //! Makes the cost of a fetch depend on the partitions that changed, not on the size of its session.
 //!
-//! When a fetch has reached the end of a partition, its session marks the partition idle and waits for it in
-//! the shard's `idle_cache`. Later fetches skip it until it changes or the client names it; a pending fetch
-//! then gains an entry for it. A fetch in another `FetchScope` reads all partitions.
+//! A partition is *idle* once a session's fetch has reached its end. Later fetches skip it until it changes
+//! or the client names it; a pending fetch then gains an entry for it. A fetch in another `FetchScope` reads
+//! all partitions. A consumer's session waits in the shard's `idle_cache`. A follower's session has a watch
+//! on the partition's owner, which outlives the fetch and is never cancelled.
 //!
 //! For a follower, a periodic sweep reads all partitions, which shows their owners that it is alive.
 //! A sweep runs half a second after a metadata change, then at growing intervals, and at least four times per
@@ -13,23 +14,25 @@
 //! follower fetches at once and shortens their waits for a while. The first `acks=all` produce then does not
 //! wait for `replica.fetch.wait.max.ms`.
 //!
-//! Invariant: a partition is idle only on the shard that holds its session, and only while it has a waiter.
+//! Invariant: a partition is idle only on the shard that holds its session, and only while it has a waiter
+//! or a watch.
 
 use metadata::delta::Delta;
 use protocol::enums::{AclOperation, ResourceType};
-use protocol::{BrokerId, Mono};
+use protocol::{BrokerId, Mono, PartitionIndex};
 
 use super::entries::metrics_slot;
 use super::idle_cache::IdleCache;
 use super::wait::{FetchEntry, FetchWait};
-use super::{proceed, retry_partition};
+use super::{fetch_partition, proceed, retry_partition};
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
-use crate::messages::fetch_session::{FetchScope, FollowerSession};
+use crate::messages::fetch_session::{CachedPartition, FetchScope, FollowerSession, Slot, TopicRef};
 use crate::messages::ids::{PartitionKey, Requester};
-use crate::messages::partition::{FetchParams, FetchResult, FetchedBy};
+use crate::messages::partition::{FetchParams, FetchResult, FetchedBy, Readiness};
 use crate::messages::timer::Timer;
 use crate::messages::usage::Access;
+use crate::metrics::TopicSlot;
 use crate::node::Node;
 use crate::node::moves::REQUEST_VOTES;
 use crate::partitions::Partitions;
@@ -59,10 +62,13 @@ impl FollowerSession {
     }
 }
 
-/// Starts a fetch in its session. Returns whether it skips the idle partitions; if not, none is idle now.
-pub(super) fn begin(cx: &mut Cx<'_>, fetch: &FetchWait, may_skip: bool) -> bool {
+/// Starts a fetch in its session. Unless it skips the idle partitions, all are awake afterwards.
+pub(super) fn begin(cx: &mut Cx<'_>, fetch: &mut FetchWait, may_skip: bool) {
     let is_held = cx.fetch_sessions.holds(fetch.session);
-    let Some(session) = cx.fetch_sessions.get(fetch.session).filter(|_| is_held) else { return false };
+    let Some(session) = cx.fetch_sessions.get(fetch.session) else { return };
+    if !is_held {
+        return session.activate_all();
+    }
     let scope = match fetch.by {
         FetchedBy::Follower(_) => session.follower_state.as_ref().map(|_| FetchScope::Follower),
         by => Some(FetchScope::Consumer {
@@ -75,11 +81,12 @@ pub(super) fn begin(cx: &mut Cx<'_>, fetch: &FetchWait, may_skip: bool) -> bool 
     };
     // A previous fetch that is still pending has not recorded which partitions stay active.
     let superseded = session.pending.replace(cx.request);
-    let orphaned = superseded.filter(|_| !session.idle_topics.is_empty() || !session.released.is_empty());
+    let orphaned = superseded.filter(|_| session.wakes_its_fetch());
     let mut skips = may_skip && superseded.is_none() && scope.is_some() && session.scope == scope;
     // A stuck shard cannot mark its snapshots stale, so their readers would never learn of the new leader.
     skips &= cx.node.stuck_shards.is_empty();
     session.scope = scope;
+    fetch.session_watches = scope == Some(FetchScope::Follower);
     if let Some(follower_state) = &mut session.follower_state {
         skips &= cx.now.mono < follower_state.sweep_at;
         if !skips {
@@ -103,16 +110,16 @@ pub(super) fn begin(cx: &mut Cx<'_>, fetch: &FetchWait, may_skip: bool) -> bool 
         });
     }
     if !skips {
-        session.activate_if(|_| true);
+        session.activate_all();
     }
     if !session.released.is_empty() {
         cx.fetch_sessions.remove_released(fetch.session);
     }
     cx.fetch_sessions.orphaned.extend(orphaned);
-    skips
 }
 
 /// The result of an idle partition from this shard's cache. It is counted like a request to the owner.
+#[inline]
 pub(super) fn cached_result(
     cx: &mut Cx<'_>,
     fetch: &FetchWait,
@@ -129,6 +136,7 @@ pub(super) fn cached_result(
 }
 
 /// Caches the snapshot of an idle partition's result, and makes the fetch wait for it.
+#[inline]
 pub fn on_result(
     cache: &mut IdleCache,
     partitions: &mut Partitions,
@@ -160,23 +168,67 @@ fn may_redirect_to(node: &Node, neighbour: BrokerId, key: PartitionKey) -> bool 
             .is_some_and(|it| it.leader == own && it.replicas.iter().any(|id| rack_of(*id) == rack))
 }
 
-/// Adds a woken partition to the pending fetch of its session.
-pub fn add_entry(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, slot: u64, key: PartitionKey) -> Outcome {
-    let Some(member) = cx.fetch_sessions.get(fetch.session).and_then(|session| session.take_awake(slot))
+/// Adds a consumer's woken partition to the pending fetch of its session, and reads it while the idle cache
+/// has its new records.
+pub fn read_one(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, index: u32, key: PartitionKey) -> Outcome {
+    let Some((slot, member)) = cx.fetch_sessions.get(fetch.session).and_then(|session| session.take(index))
     else {
         return proceed(cx, fetch);
     };
-    let known = cx.node.topic(key.topic);
-    if known.is_none() && fetch.is_from_follower() {
-        // The partition was deleted. The next sweep returns the error.
-        return proceed(cx, fetch);
+    let entry = add_entry(&mut fetch, slot, member, key, metrics_slot(cx.node.topic(key.topic)));
+    fetch.is_unsorted = entry > 0;
+    retry_partition(cx, fetch, entry)
+}
+
+/// Resumes a fetch at the end of a pass. That of a follower first reads its session's woken partitions.
+pub fn on_pass_ended(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
+    if fetch.session_watches
+        && fetch.watch_below > 0
+        && let Some(session) = cx.fetch_sessions.get(fetch.session)
+        && session.pending == Some(cx.request)
+    {
+        let (mut woken, by_id) = (std::mem::take(&mut cx.scratch.woken), session.by_id);
+        let defers = fetch.awaits_only_results(cx.now.mono);
+        session.take_awake(|slot, member| {
+            let Some(entry) = fetch.entries.get(member.entry as usize).filter(|it| it.session_slot == slot)
+            else {
+                let TopicRef { name, id } = &*member.topic;
+                // For a deleted topic, the next sweep returns the error.
+                if let Some(known) = if by_id { cx.node.topic(*id) } else { cx.node.topic_named(name) } {
+                    let key = PartitionKey { topic: known.id, partition: PartitionIndex(member.partition) };
+                    woken.push(add_entry(&mut fetch, slot, member, key, known.metrics_slot));
+                }
+                return true;
+            };
+            // Any other entry has a request in flight, or is read again by the next fetch.
+            if entry.result.as_ref().is_some_and(|result| result.readiness == Readiness::Idle) {
+                if defers {
+                    return false;
+                }
+                fetch.reopen(member.entry);
+                woken.push(member.entry);
+            }
+            true
+        });
+        woken.drain(..).for_each(|entry| fetch_partition(cx, &mut fetch, entry, false));
+        cx.scratch.woken = woken;
     }
-    let topic = fetch.topic(&member.topic.name, member.topic.id, metrics_slot(known));
-    let entry = fetch.entries.len() as u32;
+    proceed(cx, fetch)
+}
+
+/// Returns the index of the new entry.
+fn add_entry(
+    fetch: &mut FetchWait,
+    slot: Slot,
+    member: &mut CachedPartition,
+    key: PartitionKey,
+    metrics_slot: TopicSlot,
+) -> u32 {
+    let topic = fetch.topic(&member.topic.name, member.topic.id, metrics_slot);
+    member.entry = fetch.entries.len() as u32;
     fetch.add_entry(topic, member.partition, member.position, Some(key), slot);
     fetch.missing += 1;
-    fetch.is_unsorted = entry > 0 && !fetch.is_from_follower();
-    retry_partition(cx, fetch, entry)
+    member.entry
 }
 
 /// Ends the wait of a pending fetch.

@@ -38,7 +38,6 @@ use crate::api::fetch::wait::{CorruptionState, FetchEntry, FetchWait, Stage};
 use crate::api::waiting::{Wait, Waiting};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::fetch_session::{FetchSession, SessionTransfer};
-use crate::messages::idle::IdleKey;
 use crate::messages::ids::{CoreId, Issuer, PartitionKey, RequestRef, Requester};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{FetchResult, FetchedBy, FetchingReplica, PartitionRequest, ShardResponse};
@@ -216,9 +215,7 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
 /// and a response with only the first would leave the others to another round trip. The response is not
 /// delayed, since sockets are flushed after the pass.
 pub fn retry_partition(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, entry: u32) -> Outcome {
-    if let Some(result) = fetch_partition(cx, &fetch, entry, false) {
-        fetch.fill(entry, result);
-    }
+    fetch_partition(cx, &mut fetch, entry, false);
     if !std::mem::replace(&mut fetch.is_woken, true) {
         cx.waiting.woken_fetches.push_back(cx.request);
     }
@@ -302,6 +299,7 @@ fn fetched_by(cx: &Cx<'_>, request: &FetchRequestView<'_>) -> FetchedBy {
             log_start: Offset::NONE,
             hw: Offset::NONE,
             is_fresh: true,
+            session: (0, 0),
         });
     }
     if cx.head.version < 11 && id != super::list_offsets::DEBUGGING {
@@ -321,24 +319,34 @@ fn fetched_by(cx: &Cx<'_>, request: &FetchRequestView<'_>) -> FetchedBy {
 fn dispatch_all(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     fetch.missing = fetch.entries.iter().filter(|entry| entry.result.is_none()).count() as u32;
     for index in 0..fetch.entries.len() {
-        if fetch.entries[index].result.is_some() {
-            continue;
-        }
-        if let Some(result) = fetch_partition(cx, fetch, index as u32, true) {
-            fetch.fill(index as u32, result);
+        if fetch.entries[index].result.is_none() {
+            fetch_partition(cx, fetch, index as u32, true);
         }
     }
 }
 
-/// Fetches one partition from the idle cache or its owner. Returns `None` if the result arrives later.
-#[inline(always)]
-fn fetch_partition(cx: &mut Cx<'_>, fetch: &FetchWait, index: u32, is_fresh: bool) -> Option<FetchResult> {
+/// Fetches one partition from the idle cache or its owner. The result may arrive later.
+#[inline(never)]
+fn fetch_partition(cx: &mut Cx<'_>, fetch: &mut FetchWait, index: u32, is_fresh: bool) {
     let (entry, params) = (&fetch.entries[index as usize], fetch.params(index as usize, is_fresh));
-    let result = idle_partitions::cached_result(cx, fetch, entry, &params)
-        .or_else(|| send_query(cx, entry.id, entry.key?, PartitionRequest::Fetch(params)))?;
-    let waiter = Requester::row_of(cx.node.core, cx.request, entry.id);
+    let Some(key) = entry.key else { return };
+    // The owner tracks the fetches of followers.
+    if !fetch.is_from_follower()
+        && let Some(result) = idle_partitions::cached_result(cx, fetch, entry, &params)
+    {
+        fill(cx, fetch, index, result);
+    } else if let Some(ShardResponse::Fetch(result)) =
+        cx.send_to_owner(entry.id, key, PartitionRequest::Fetch(params))
+    {
+        fill(cx, fetch, index, result);
+    }
+}
+
+#[inline(always)]
+fn fill(cx: &mut Cx<'_>, fetch: &mut FetchWait, index: u32, result: FetchResult) {
+    let waiter = Requester::row_of(cx.node.core, cx.request, fetch.entries[index as usize].id);
     idle_partitions::on_result(&mut cx.fetch_sessions.idle, cx.partitions, fetch, waiter, &result);
-    Some(result)
+    fetch.fill(index, result);
 }
 
 fn send_query(
@@ -442,10 +450,8 @@ fn drop_watches(
 ) {
     for entry in &fetch.entries {
         let requester = Requester::row_of(node.core, request, entry.id);
-        if let Some(partition) = entry.key.filter(|_| entry.has_waiter) {
-            sessions
-                .idle
-                .remove_waiter(IdleKey { partition, is_for_followers: fetch.is_from_follower() }, requester);
+        if let Some(key) = entry.key.filter(|_| entry.has_waiter) {
+            sessions.idle.remove_waiter(key, requester);
         }
         let Some(key) = entry.key.filter(|_| entry.watching) else { continue };
         let to = node.identity.owner(key);

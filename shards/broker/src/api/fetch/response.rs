@@ -94,14 +94,19 @@ fn update_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
                 || result.readiness == Readiness::Urgent
                 || (is_from_follower && entry.has_newer_hw()),
         };
-        let must_include = session.record_result(entry.session_slot, sent);
-        if let Some(snapshot) = &result.idle
-            && session.scope.is_some()
-            && !may_redirect(cx.node, fetch.by, snapshot.key.partition)
-            && let Some(member) = session.member(entry.session_slot)
-            && cache.insert(snapshot, Some(Requester::of_session(core, id, member.number, entry.partition)))
-        {
-            session.mark_idle(entry.session_slot, Arc::clone(snapshot));
+        let Some(must_include) = session.record_result(entry.session_slot, sent) else { continue };
+        let index = entry.session_slot.index;
+        match &result.idle {
+            // The next fetch reads all partitions, and one that has superseded this one may be waiting.
+            _ if session.scope.is_none() => {}
+            Some(snapshot)
+                if !may_redirect(cx.node, fetch.by, snapshot.key)
+                    && cache.insert(snapshot, Some(Requester::of_session(core, id, index))) =>
+            {
+                session.mark_idle(index, Arc::clone(snapshot));
+            }
+            _ if result.readiness == Readiness::Idle => {}
+            _ => session.activate(index),
         }
         if incremental && !must_include {
             entry.result = None;
@@ -150,6 +155,7 @@ fn put_body(
         for entry in &mut fetch.entries[index..end] {
             if let Some(result) = entry.result.take() {
                 let (mut leader, before) = (LeaderIdAndEpoch::default(), ranges.size);
+                let is_reassigned = result.is_reassigned;
                 if result.error != ErrorCode::None {
                     metrics.fetch_failed(metrics_slot, result.error);
                     if version >= 16
@@ -170,7 +176,7 @@ fn put_body(
                 metrics.replication.bytes_out += size;
                 let image = entry
                     .key
-                    .filter(|_| size > 0)
+                    .filter(|_| is_reassigned && size > 0)
                     .and_then(|key| node.image.partition(key.topic, key.partition));
                 if image.is_some_and(|image| image.adding.contains(&replica.id)) {
                     metrics.replication.reassignment_bytes_out += size;

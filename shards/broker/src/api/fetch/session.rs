@@ -153,9 +153,8 @@ impl SessionCache {
     /// Removes the waiters of the session's partitions that are no longer idle.
     pub fn remove_released(&mut self, id: i32) {
         let Some(session) = self.sessions.get_mut(&id) else { return };
-        for (key, topic) in std::mem::take(&mut session.released) {
-            let waiter = Requester::of_session(CoreId(self.core), id, topic, key.partition.partition.0);
-            self.idle.remove_waiter(key, waiter);
+        for (key, index) in std::mem::take(&mut session.released) {
+            self.idle.remove_waiter(key, Requester::of_session(CoreId(self.core), id, index));
         }
     }
 
@@ -175,9 +174,9 @@ impl SessionCache {
     /// Removes a session and its waiters.
     fn detach(&mut self, id: i32) -> Option<FetchSession> {
         let session = self.sessions.get_mut(&id)?;
-        self.orphaned.extend(session.pending.take().filter(|_| !session.idle_topics.is_empty()));
+        self.orphaned.extend(session.pending.take().filter(|_| session.wakes_its_fetch()));
         session.scope = None;
-        session.activate_if(|_| true);
+        session.activate_all();
         self.remove_released(id);
         self.node_count.fetch_sub(1, Relaxed);
         self.sessions.remove(&id)
@@ -341,7 +340,7 @@ pub mod tests {
 
     use super::*;
     use crate::messages::fetch_session::{
-        CACHED_PARTITION_SIZE, FetchPosition, SentPartition, TopicRef, session_size,
+        CACHED_PARTITION_SIZE, FetchPosition, SentPartition, Slot, TopicRef, session_size,
     };
 
     fn topic(name: &str) -> TopicRef {
@@ -367,18 +366,48 @@ pub mod tests {
         }
     }
 
+    fn awake(session: &mut FetchSession) -> Vec<(Slot, String)> {
+        let mut found = Vec::new();
+        session.take_awake(|slot, member| {
+            found.push((slot, member.topic.name.to_string()));
+            true
+        });
+        found
+    }
+
+    fn read(session: &mut FetchSession) -> Vec<(Slot, String)> {
+        session.activate_all();
+        awake(session)
+    }
+
     #[test]
     fn incremental_fetch_omits_unchanged_partitions_and_rotates_the_others() {
         let mut cache = SessionCache::new(10, Arc::default(), 0, 1, Rng::new(1));
         let (_, session) = cache.create(false, 2, 0, Mono(0)).expect("the cache has capacity");
         session.update_partitions(topic("a"), [(0, WANTED)].into_iter());
         session.update_partitions(topic("b"), [(0, WANTED)].into_iter());
-        assert!(session.record_result(0, sent(5, 10)));
-        assert!(session.record_result(1, sent(5, 0)), "the first response includes every partition");
-        let order: Vec<_> = session.members().map(|(_, m)| m.topic.name.to_string()).collect();
-        assert_eq!(order, ["b", "a"]);
-        assert!(!session.record_result(1, sent(5, 0)));
-        assert!(session.record_result(1, sent(6, 0)), "a new high watermark is included");
+        let [(a, _), (b, _)] = read(session)[..] else { panic!("both are read") };
+        assert_eq!(session.record_result(a, sent(5, 10)), Some(true));
+        assert_eq!(session.record_result(b, sent(5, 0)), Some(true), "the first response includes all");
+        assert_eq!(Vec::from_iter(read(session).into_iter().map(|(_, name)| name)), ["b", "a"]);
+        assert_eq!(session.record_result(a, sent(5, 0)), None, "a superseded fetch records nothing");
+        assert_eq!(session.record_result(b, sent(5, 0)), Some(false));
+        assert_eq!(session.record_result(b, sent(6, 0)), Some(true), "a new high watermark is included");
+    }
+
+    #[test]
+    fn forgetting_a_partition_wakes_only_the_one_that_takes_its_index() {
+        let mut session = FetchSession::new(false, Mono(0));
+        for name in ["a", "b", "c", "d"] {
+            session.update_partitions(topic(name), [(0, WANTED)].into_iter());
+        }
+        let before = read(&mut session);
+        session.forget(&topic("b"), 0..1);
+        assert_eq!(Vec::from_iter(awake(&mut session).into_iter().map(|(_, name)| name)), ["d"]);
+        let recorded = before.iter().map(|(slot, _)| session.record_result(*slot, sent(0, 0)).is_some());
+        assert_eq!(Vec::from_iter(recorded), [true, false, true, false]);
+        session.update_partitions(topic("d"), [(0, WANTED)].into_iter());
+        assert_eq!(Vec::from_iter(read(&mut session).into_iter().map(|(_, name)| name)), ["a", "c", "d"]);
     }
 
     #[test]
@@ -387,10 +416,9 @@ pub mod tests {
         let (_, session) = cache.create(false, 1, 0, Mono(0)).expect("the cache has capacity");
         session.update_partitions(topic("a"), [(0, WANTED)].into_iter());
         let failed = SentPartition { error: ErrorCode::NotLeaderOrFollower, ..sent(-1, 0) };
-        assert!(session.record_result(0, failed));
-        assert!(session.record_result(0, failed));
-        assert!(session.record_result(0, sent(-1, 0)));
-        assert!(!session.record_result(0, sent(-1, 0)));
+        let slot = read(session)[0].0;
+        let included = [failed, failed, sent(-1, 0), sent(-1, 0)].map(|it| session.record_result(slot, it));
+        assert_eq!(included, [true, true, true, false].map(Some));
     }
 
     #[test]
@@ -452,12 +480,12 @@ pub mod tests {
         session.update_partitions(topic("a"), (50..200).map(|partition| (partition, WANTED)));
         session.update_partitions(topic("none"), std::iter::empty());
         assert_eq!((session.len(), session.topics.len()), (200, 1));
-        let first = &session.members[&0].topic;
-        assert!(session.members.values().all(|member| Arc::ptr_eq(&member.topic, first)));
+        let first = &session.members[0].topic;
+        assert!(session.members.iter().all(|member| Arc::ptr_eq(&member.topic, first)));
         session.forget(&topic("a"), 0..199);
         assert_eq!((session.len(), session.topics.len()), (1, 1));
         session.forget(&topic("a"), 199..200);
-        assert_eq!((session.slots.len(), session.topics.len()), (0, 0));
+        assert_eq!((session.indexes.len(), session.topics.len()), (0, 0));
     }
 
     #[test]

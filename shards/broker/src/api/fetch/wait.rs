@@ -15,7 +15,7 @@ use storage::batch::Header;
 
 use crate::api::fetch::cold::ColdRange;
 use crate::api::gather::is_small;
-use crate::messages::fetch_session::FetchPosition;
+use crate::messages::fetch_session::{FetchPosition, Slot};
 use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::io::IoResult;
 use crate::messages::partition::{FetchParams, FetchResult, FetchedBy, Readiness};
@@ -34,7 +34,7 @@ pub struct FetchEntry {
     /// `None` if the partition does not exist.
     pub key: Option<PartitionKey>,
     /// The partition's slot in the fetch session, if there is one.
-    pub session_slot: u64,
+    pub session_slot: Slot,
     /// Whether the owning shard holds a watch for this entry.
     pub watching: bool,
     /// Whether it may have a waiter in this shard's `IdleCache`.
@@ -145,6 +145,8 @@ pub struct FetchWait {
     pub incremental: bool,
     /// Whether the fetch also waits for idle partitions, which have no entries (`idle_partitions`).
     pub has_idle_partitions: bool,
+    /// Whether a follower's session holds the watches of the partitions that are at their log end.
+    pub session_watches: bool,
     /// A partition with fewer bytes than this leaves a watch; 0 leaves none.
     pub watch_below: i32,
     /// Whether a timer runs for the deadline.
@@ -188,6 +190,7 @@ impl FetchWait {
             session: 0,
             incremental: false,
             has_idle_partitions: false,
+            session_watches: false,
             watch_below: 0,
             timed: false,
             is_woken: false,
@@ -212,6 +215,7 @@ impl FetchWait {
         self.session = 0;
         self.incremental = false;
         self.has_idle_partitions = false;
+        self.session_watches = false;
         self.watch_below = 0;
         self.timed = false;
         self.is_woken = false;
@@ -285,7 +289,7 @@ impl FetchWait {
         partition: i32,
         position: FetchPosition,
         key: Option<PartitionKey>,
-        session_slot: u64,
+        session_slot: Slot,
     ) {
         self.entries.push(FetchEntry {
             id: self.entries.len() as u32,
@@ -306,14 +310,15 @@ impl FetchWait {
     /// The request for a partition's owning shard. `is_fresh` is false when a pending fetch is retried.
     #[must_use]
     pub fn params(&self, entry: usize, is_fresh: bool) -> FetchParams {
-        let FetchPosition { offset, max_bytes, leader_epoch, last_fetched_epoch, log_start, hw } =
-            self.entries[entry].position;
+        let FetchEntry { position, session_slot, .. } = self.entries[entry];
+        let FetchPosition { offset, max_bytes, leader_epoch, last_fetched_epoch, log_start, hw } = position;
         let Self { committed, watch_below, mut by, .. } = *self;
         // The owning shard lists the aborted transactions of the whole planned range, so the range is limited
         // to what the response can hold.
         let max_bytes = if committed { max_bytes.min(self.max_bytes.max(0) as i32) } else { max_bytes };
         if let FetchedBy::Follower(replica) = &mut by {
             (replica.log_start, replica.hw, replica.is_fresh) = (log_start, hw, is_fresh);
+            replica.session = (if self.session_watches { self.session } else { 0 }, session_slot.index);
         }
         FetchParams { offset, max_bytes, leader_epoch, last_fetched_epoch, committed, watch_below, by }
     }
@@ -416,14 +421,18 @@ impl FetchWait {
         result.is_some()
     }
 
-    /// Whether a change of an idle partition is left to the next fetch, because this one waits only for
-    /// results in flight. Behind open transactions, partitions can change so often that one always is.
+    /// Whether a change of an idle partition is left to the next fetch.
     #[must_use]
     pub fn defers_change(&self, now: Mono, entry: u32) -> bool {
         let result = self.entries.get(entry as usize).and_then(|entry| entry.result.as_ref());
-        self.missing > 0
-            && (now >= self.deadline || self.planned_size >= self.min_bytes)
-            && result.is_some_and(|result| result.idle.is_some())
+        self.awaits_only_results(now) && result.is_some_and(|result| result.idle.is_some())
+    }
+
+    /// Whether the fetch waits only for results in flight. It then reads no idle partition again: behind open
+    /// transactions, partitions can change so often that a result is always in flight.
+    #[must_use]
+    pub fn awaits_only_results(&self, now: Mono) -> bool {
+        self.missing > 0 && (now >= self.deadline || self.planned_size >= self.min_bytes)
     }
 
     /// Whether the fetch can complete now.

@@ -30,6 +30,7 @@ impl Requests {
             |key| node.identity.shared.owners.assigned(key).is_some_and(|owner| node.is_stuck(owner));
         // Only share requests need it, and it walks every partition of the cluster.
         let (mut handover, mut failed, mut cut) = (None, Vec::new(), Vec::new());
+        let mut borrowing = Vec::new();
         for (request, wait) in self.shared.waiting.all() {
             match wait {
                 Wait::Gather(gather) => {
@@ -48,7 +49,7 @@ impl Requests {
                             _ => node.is_abandoned(key) || node.topic(topic).is_none(),
                         };
                         if is_over && let Some(response) = response_in_place_of_owner(api) {
-                            failed.push((request, Wake::Response(index, response)));
+                            failed.push((request, index, response));
                         }
                     }
                 }
@@ -59,13 +60,11 @@ impl Requests {
                         .filter(|row| row.result.is_none() && row.key.is_some_and(is_stuck))
                     {
                         let response = ShardResponse::Fetch(FetchResult::error(ERROR));
-                        failed.push((request, Wake::Response(row.id, response)));
+                        failed.push((request, row.id, response));
                     }
                 }
                 // The client opens a new fetch session.
-                Wait::Session(..) => {
-                    failed.push((request, Wake::Session(0, Err(ErrorCode::FetchSessionIdNotFound))));
-                }
+                Wait::Session(..) => borrowing.push(request),
                 // These do not record which shard they wait for.
                 Wait::ShareOffsets(_) | Wait::Share(_) => {
                     let usage =
@@ -83,8 +82,11 @@ impl Requests {
         for request in cut {
             self.connections.log_close(turn.node, request, CloseReason::StuckShard, turn.effects);
         }
-        for (request, wake) in failed {
-            self.wake(turn, request, wake);
+        for (request, row, response) in failed {
+            self.on_response(turn, request, row, response);
+        }
+        for request in borrowing {
+            self.wake(turn, request, Wake::Session(0, Err(ErrorCode::FetchSessionIdNotFound)));
         }
     }
 }

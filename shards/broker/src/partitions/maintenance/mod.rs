@@ -280,10 +280,15 @@ impl Schedule {
 
     /// Adds a partition to the next checkpoint round.
     pub(super) fn mark_changed(partitions: &mut Partitions, key: PartitionKey) {
-        if let Some(partition) = partitions.entries.get_mut(&key).and_then(Entry::open)
-            && !std::mem::replace(&mut partition.schedule.is_changed, true)
-        {
-            partitions.schedule.changed.push(key);
+        if let Some(partition) = partitions.entries.get_mut(&key).and_then(Entry::open) {
+            partitions.schedule.add_changed(partition);
+        }
+    }
+
+    #[inline]
+    pub(super) fn add_changed(&mut self, partition: &mut Partition) {
+        if !std::mem::replace(&mut partition.schedule.is_changed, true) {
+            self.changed.push(partition.key);
         }
     }
 
@@ -353,11 +358,15 @@ impl Schedule {
 
     /// Adds a partition to the next `flush.ms` round if it needs one.
     pub(super) fn mark_unsynced(partitions: &mut Partitions, key: PartitionKey) {
-        if let Some(partition) = partitions.entries.get_mut(&key).and_then(Entry::open)
-            && partition.needs_sync_check()
-            && !std::mem::replace(&mut partition.schedule.is_unsynced, true)
-        {
-            partitions.schedule.unsynced.push(key);
+        if let Some(partition) = partitions.entries.get_mut(&key).and_then(Entry::open) {
+            partitions.schedule.add_unsynced(partition);
+        }
+    }
+
+    #[inline]
+    pub(super) fn add_unsynced(&mut self, partition: &mut Partition) {
+        if partition.needs_sync_check() && !std::mem::replace(&mut partition.schedule.is_unsynced, true) {
+            self.unsynced.push(partition.key);
         }
     }
 

@@ -330,7 +330,9 @@ impl Isr {
                 ErrorCode::NotLeaderOrFollower
             });
         };
-        let registered = image.brokers.get(&replica.id).map_or(BrokerEpoch::NONE, |broker| broker.epoch);
+        // A retry acknowledges nothing, which spares it the search.
+        let registered = replica.is_fresh.then(|| image.brokers.get(&replica.id)).flatten();
+        let registered = registered.map_or(BrokerEpoch::NONE, |broker| broker.epoch);
         if replica.broker_epoch != BrokerEpoch::NONE
             && replica.broker_epoch < registered.max(follower.broker_epoch)
         {

@@ -23,7 +23,7 @@ use crate::partitions::Partitions;
 use crate::partitions::events::broker_list;
 use crate::partitions::lifecycle::Entry;
 use crate::partitions::maintenance::Schedule;
-use crate::partitions::partition::{Partition, Role, delete_records_error};
+use crate::partitions::partition::{Partition, Responses, Role, delete_records_error};
 use crate::timing::trace::Span;
 
 /// How long DeleteRecords waits for a checkpoint that cannot be written, whatever its timeout.
@@ -104,52 +104,96 @@ impl Partition {
     }
 }
 
+impl Partition {
+    /// Returns the result for a follower's fetch that acknowledges nothing and gets no records.
+    #[inline(always)]
+    pub(in crate::partitions) fn validate_follower(
+        &self,
+        node: &Node,
+        params: &FetchParams,
+        replica: &FetchingReplica,
+    ) -> Option<FetchResult> {
+        let leads = self.check_leader(params.leader_epoch);
+        match leads.and_then(|_| self.isr.admits(replica, params.leader_epoch, &node.image)) {
+            Ok(()) => self.validate_fetch(params),
+            Err(code) => Some(FetchResult::error(code)),
+        }
+    }
+
+    /// Counts the offset of a follower's valid fetch. Returns whether the high watermark has moved.
+    pub(in crate::partitions) fn acknowledge(
+        &mut self,
+        now: Now,
+        node: &Node,
+        replica: &FetchingReplica,
+        offset: Offset,
+        proposed: &mut Vec<PartitionKey>,
+        responses: &mut Responses,
+    ) -> bool {
+        let Some(context) = self.isr_context(now, node).filter(|it| offset <= it.end) else { return false };
+        if self.isr.on_fetch(replica, offset, &context) {
+            proposed.push(self.key);
+        }
+        self.update_commit_wait();
+        let before = responses.len();
+        self.advance(responses);
+        Self::credit(replica.id, &mut responses[before..]);
+        self.hw() != context.hw
+    }
+
+    /// Whether a follower's valid fetch needs [`Partitions::settle_follower`].
+    #[inline]
+    pub(in crate::partitions) fn is_unsettled(&self) -> bool {
+        self.assignment.is_throttled || !self.deletions.is_empty() || !self.log.holes().is_empty()
+    }
+}
+
 impl Partitions {
-    /// Updates a follower's state from its fetch. Returns the result if no records are to be read.
-    pub(in crate::partitions) fn on_follower(
+    /// A follower that cannot write its log says so with a fetch from beyond the log end.
+    #[cold]
+    pub(in crate::partitions) fn on_follower_rejected(
         &mut self,
         now: Now,
         node: &mut Node,
         key: PartitionKey,
         params: &FetchParams,
         replica: &FetchingReplica,
+    ) {
+        if replica.is_fresh
+            && params.offset == BEYOND
+            && let Some(partition) = self.get(key)
+            && partition.check_leader(params.leader_epoch) == Ok(params.last_fetched_epoch)
+            && partition.isr.admits(replica, params.leader_epoch, &node.image).is_ok()
+        {
+            partition.isr.on_unwritable(replica);
+            self.check_lag(now, node, key);
+        }
+    }
+
+    /// Applies the throttle, DeleteRecords and holes to a follower's valid fetch. Returns the result if no
+    /// records are to be read.
+    #[inline(never)]
+    pub(in crate::partitions) fn settle_follower(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        follower: BrokerId,
+        offset: Offset,
     ) -> Option<FetchResult> {
         let partition = self.entries.get_mut(&key).and_then(Entry::open)?;
-        let leads = partition.check_leader(params.leader_epoch);
-        if let Err(code) = leads.and_then(|_| partition.isr.admits(replica, params.leader_epoch, &node.image))
-        {
-            return Some(FetchResult::error(code));
-        }
-        if let Some(result) = partition.validate_fetch(params) {
-            if replica.is_fresh && params.offset == BEYOND && leads == Ok(params.last_fetched_epoch) {
-                partition.isr.on_unwritable(replica);
-                self.check_lag(now, node, key);
-            }
-            return Some(result);
-        }
-        let hw = partition.hw();
-        if replica.is_fresh && params.offset <= partition.log.end() {
-            let context = partition.isr_context(now, node)?;
-            if partition.isr.on_fetch(replica, params.offset, &context) {
-                self.replication.proposed.push(key);
-            }
-            partition.update_commit_wait();
-            let before = self.responses.len();
-            partition.advance(&mut self.responses);
-            Partition::credit(replica.id, &mut self.responses[before..]);
-        }
         let is_withheld = partition.assignment.is_throttled
-            && params.offset < partition.log.end()
-            && !partition.isr.members.contains(&replica.id)
-            && !partition.isr.is_draining(replica.id, now.mono)
+            && offset < partition.log.end()
+            && !partition.isr.members.contains(&follower)
+            && !partition.isr.is_draining(follower, now.mono)
             && self.replication.throttles.wait_ms(now.mono, Side::Leader) > 0;
         let result = is_withheld.then(|| partition.empty_result(false));
-        let is_in_hole = params.offset < partition.skip_holes(params.offset);
-        if partition.hw() != hw || !partition.deletions.is_empty() {
+        let is_in_hole = offset < partition.skip_holes(offset);
+        if !partition.deletions.is_empty() {
             self.settle_leader(now, node, key);
         }
         if is_in_hole {
-            self.maybe_append_behind_hole(now, key, params.offset);
+            self.maybe_append_behind_hole(now, key, offset);
             Schedule::mark_changed(self, key);
         }
         result
