@@ -2,18 +2,25 @@
 //!
 //! Invariant: a measurement counts only if it ends with all replicas in sync and the leaders unchanged.
 
+use std::fs::{self, File};
 use std::io;
+use std::net::SocketAddr;
+
+use protocol::Uuid;
 
 use super::{Cluster, NODES_COUNT, leaders};
 use crate::generator::outcome::Outcome;
 use crate::generator::produce::{self, ProduceLoad, Until};
-use crate::generator::template::Batch;
+use crate::generator::template::{Batch, Topic};
+use crate::rig::bare::replicated::BareCluster;
 use crate::rig::baseline::Baseline;
 use crate::rig::machine::{CpuTime, PageCache};
 use crate::rig::report::Bound::{AtLeast, AtMost};
 use crate::rig::report::{Against, Report};
 use crate::rig::results::latencies;
-use crate::rig::{Setup, with_cpu_time_and_probe};
+use crate::rig::servers::Server;
+use crate::rig::{Setup, pauses, with_cpu_time_and_probe};
+use crate::sys;
 
 #[derive(Clone, Debug)]
 pub struct Run {
@@ -67,26 +74,38 @@ const BATCHED: Load = Load {
     value_size: 100,
     ..LARGE
 };
+/// Its rate follows from the throughput of [`LARGE`] on the first broker.
+const EQUAL: Load = Load { name: "equal", title: "60 records of 1 KiB a request, at an equal rate", ..LARGE };
+/// No broker holds its highest rate in every round.
+const EQUAL_SHARE: f64 = 0.9;
 /// In the order of their measurement.
-pub const LOADS: [Load; 4] = [STEADY, SMALL, LARGE, BATCHED];
+pub const LOADS: [Load; 5] = [STEADY, SMALL, LARGE, EQUAL, BATCHED];
 /// The steady load runs this many times longer, because only one request a second is above its p99.9.
 const STEADY_TIMES: f64 = 3.0;
 
 /// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let Run { setup, rounds, seconds, .. } = run;
+    if run.loads.contains(&EQUAL) && !run.loads.contains(&LARGE) {
+        return Err(io::Error::other("the rate of equal comes from large: add that row"));
+    }
     let method = format!(
         "Idempotent `acks=all` to {PARTITIONS} partitions of three replicas, `min.insync.replicas=2`. Three nodes and the generator share all \
-         CPUs and one disk. {rounds} rounds of {seconds} s ({STEADY_TIMES} times as long at the steady rate); no request is left out."
+         CPUs and one disk. {rounds} rounds of {seconds} s ({STEADY_TIMES} times as long at the steady rate); no request is left out. \
+         The equal rate is {EQUAL_SHARE} of Kafka's median throughput, or of Corelog's without Kafka. At that rate, the bare server's rounds \
+         alternate with Corelog's."
     );
     let mut report = setup.begin("replicated", "Three replicas", &method)?;
     report.baseline = Some(run.baseline);
     report.goal(LARGE.title, "mb_per_s", Against::Kafka, AtLeast(3.0));
     report.goal(SMALL.title, "requests_per_s", Against::Kafka, AtLeast(3.0));
     report.goal(STEADY.title, "p999_ms", Against::Kafka, AtMost(0.2));
+    report.goal(EQUAL.title, "p999_ms", Against::Kafka, AtMost(1.0));
     report.goal(BATCHED.title, "records_per_s", Against::Nothing, AtLeast(1e6));
     let mut cache = setup.page_cache()?;
-    for server in setup.brokers() {
+    let mut brokers = Vec::from_iter(setup.brokers());
+    brokers.sort_by_key(|server| *server != Server::Kafka);
+    for &server in &brokers {
         let cluster = Cluster::start_with(setup, server, |plan| run.baseline.tune(plan))?;
         let mut warmed = run.baseline.warm_on(&cluster.running().collect::<Vec<_>>(), || {
             let seconds = run.baseline.workload_seconds(run.loads.len());
@@ -94,12 +113,26 @@ pub fn compare(run: &Run) -> io::Result<Report> {
             cluster.clear()?;
             results.into_iter().try_for_each(|result| result.map(drop))
         })?;
-        for &load in &run.loads {
-            let is_large = load.records > 1;
+        for mut load in run.loads.iter().copied() {
+            let (is_large, is_equal) = (load.records > 1, load == EQUAL);
+            if is_equal {
+                let highest = report.median(LARGE.title, brokers[0], "requests_per_s");
+                load.rate = highest.map(|highest| (EQUAL_SHARE * highest).ceil());
+            }
+            // Fills the page cache only before large produces: the host pauses the virtual machine when it
+            // reclaims that much memory.
+            let mut settle = || {
+                if is_equal {
+                    sys::sync_filesystem(&File::open(&setup.dir)?)?;
+                }
+                cache.as_mut().filter(|_| is_large).map_or(Ok(()), PageCache::fill)
+            };
             for _ in 0..run.rounds {
-                // Fills the page cache only before large produces: the host pauses the virtual machine when
-                // it reclaims that much memory.
-                cache.as_mut().filter(|_| is_large).map_or(Ok(()), PageCache::fill)?;
+                if is_equal && server == Server::Corelog && setup.servers.contains(&Server::Bare) {
+                    settle()?;
+                    report.add(load.title, Server::Bare, &latencies(&load.run_bare(setup, run.seconds)?));
+                }
+                settle()?;
                 let seconds = run.seconds * if load == STEADY { STEADY_TIMES } else { 1.0 };
                 let (outcome, cpu) = warmed.during(|| load.run(&cluster, seconds))?;
                 let others = vec![
@@ -131,13 +164,7 @@ impl Load {
     pub(crate) fn run(self, cluster: &Cluster, seconds: f64) -> io::Result<(Outcome, CpuTime)> {
         let (topic, led_by) = cluster.topic(PARTITIONS)?;
         let addresses: Vec<_> = led_by.iter().map(|id| cluster.plans[*id].address()).collect();
-        let load = ProduceLoad::new(
-            addresses[0],
-            topic,
-            Batch::new(self.records, self.value_size),
-            Until::seconds(seconds),
-        );
-        let load = ProduceLoad { connections: self.connections, rate: self.rate, ..load };
+        let load = self.produces(addresses[0], topic, seconds);
         // Followers may take a while to find a new partition.
         produce::run_on(&ProduceLoad { until: Until::Count(1), ..load.clone() }, &addresses, &mut |_| {})?;
         let load = cluster.with_idempotence(load)?;
@@ -148,5 +175,22 @@ impl Load {
             return Err(io::Error::other("a replica fell out of sync, or a leader changed"));
         }
         Ok(result)
+    }
+
+    fn run_bare(self, setup: &Setup, seconds: f64) -> io::Result<Outcome> {
+        let dir = setup.dir.join(Server::Bare.name());
+        let bare = BareCluster::start(&dir)?;
+        let topic = Topic { name: self.name(), id: Uuid([1; 16]), partitions: PARTITIONS };
+        let (load, leaders) =
+            (self.produces(bare.leader, topic, seconds), [bare.leader; PARTITIONS as usize]);
+        let outcome = pauses::probed(|on_window| produce::run_on(&load, &leaders, on_window));
+        drop(bare);
+        fs::remove_dir_all(dir).and(outcome)
+    }
+
+    fn produces(self, at: SocketAddr, topic: Topic, seconds: f64) -> ProduceLoad {
+        let batch = Batch::new(self.records, self.value_size);
+        let load = ProduceLoad::new(at, topic, batch, Until::seconds(seconds));
+        ProduceLoad { connections: self.connections, rate: self.rate, ..load }
     }
 }
