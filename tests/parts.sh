@@ -25,7 +25,7 @@ NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off cluster:dupl
 # are here whole, and Kafka's suites as a sample. The others repeat these, or test what seldom changes.
 RELEASE_PASS="sim:* cluster:* exchange:* migrate:* soak:* appliance:* bench:* quotas:* packages:debian
   machines:*
-  it:group-crash it:faults it:kills-* it:queue it:balancing it:slow-requests it:accidents it:uptime
+  it:group-crash it:faults it:kills-* it:queue it:balancing it:slow-requests it:accidents it:uptime it:budgets
   clients:java clients:librdkafka clients:franz clients:sarama clients:rejections services:*
   cases:slow answers:all smoke:scram transactions:all programs:pipeline programs:streams programs:connect
   tools:ours tools:cluster container:* strimzi:switch browser:all prometheus:all jmx:clients suites:kgo
@@ -73,7 +73,7 @@ long_parts() {
     cluster:{moves,moves-mixed,resize,resize-kafka,resize-mixed,skew,skew-kafka,slow-requests} \
     cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,on-off,duplicates,groups,tiered} \
     soak:{cluster,healthy} \
-    it:{group-crash,accidents,faults,kills-1,kills-2,queue,balancing,glommio,limits,slow-requests,uptime} \
+    it:{group-crash,accidents,budgets,faults,kills-1,kills-2,queue,balancing,glommio,limits,slow-requests,uptime} \
     year:{test,sim,it} \
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic,rejections} \
     exchange:{turns,untouched,groups,tiered,stop,kill-1,kill-2,older,past} \
@@ -157,6 +157,7 @@ it() {
   fi
   CORELOG_BIN=$BINARY crate_test it "$@"
 }
+node_budgets() { CORELOG_BIN=$BINARY crate_test it --test cluster full::budgets:: -- --nocapture; }
 # real_store SERVER VERSION
 real_store() {
   echo "$1=$2" >> "${COUNTS_FILE:-/dev/null}"
@@ -250,6 +251,8 @@ short_part() {
     build) build;;
     budgets)
       need valgrind vgdb
+      [ -n "${IS_BUILT:-}" ] || build_broker || return
+      BUDGETS=replicated,keyed node_budgets || return
       [ -z "${TESTED_BINARY:-}" ] || unset IS_BUILT
       PATTERN_BIN=${IS_BUILT:+$PWD/target/release/pattern} cargo_test -p benches -p corelog --test counts instructions &&
         cargo_test -p shards -p corelog --test instructions && cargo_test -p broker -p corelog --test api instructions;;
@@ -321,11 +324,12 @@ long_part() {
     sim:bugs) lives --test cluster bugs::;;
     it:limits) LIMITS_FULL=1 it --test hostile limits::;;
     it:group-crash) count GROUP_CRASH_SECONDS 60 600; it --test node group_crash::;;
-    it:faults) CLUSTER_FULL=1 it --test cluster -- --skip={balancing,slow_requests,planted_causes,full::accidents,full::stores,uptime}::;;
+    it:faults) CLUSTER_FULL=1 it --test cluster -- --skip={balancing,slow_requests,planted_causes,full::accidents,full::budgets,full::stores,uptime}::;;
     it:accidents) need python3 java mvn; count ACCIDENTS_SEEDS 40 200; CLUSTER_FULL=1 it --test cluster full::accidents::;;
     it:uptime)
       need cc; count UPTIME_DAYS 400 800; count UPTIME_BATCHES 1000 1000
       CLUSTER_FULL=1 it --test cluster full::uptime:: -- --nocapture;;
+    it:budgets) need valgrind vgdb; node_budgets;;
     it:slow-requests) CLUSTER_FULL=1 it --test cluster slow_requests::;;
     it:balancing) CLUSTER_FULL=1 it --test cluster balancing::;;
     it:kills-*) count CLUSTER_KILLS 50 500; CLUSTER_SEED=${2#kills-} it --test cluster kills_of_leaders;;

@@ -3,6 +3,8 @@
 mod accidents;
 mod balancer;
 mod balancing;
+mod brokers;
+mod budgets;
 mod hung_disk;
 mod network;
 mod planted_causes;

@@ -1,8 +1,8 @@
 //! The clients of one day, under names that no other day has, and the expiration of what they leave behind.
 
-use super::brokers::{Brokers, GROUP, Member, TRANSACTION, batch, check, commit, retry, wait_for};
 use super::steady::fetch_request;
 use super::{DAYS_KEPT, DAYS_OF_TIMEOUTS, login};
+use crate::full::brokers::{Brokers, GROUP, Member, TRANSACTION, batch, check, commit, retry, wait_for};
 use client::{Connection, ProduceOptions};
 use it::cluster::{Cluster, security};
 use protocol::client::alter_partition_reassignments::{

@@ -9,12 +9,11 @@
 //! each node has the 16 scrapes that it keeps for rates. `UPTIME_BATCHES` is the number of batches in each
 //! day's segment; a debug build needs a small one.
 
-mod brokers;
 mod daily;
 mod steady;
 mod usage;
 
-use brokers::Brokers;
+use super::brokers::{self, Brokers};
 use daily::{Daily, WEEKLY, create_topic};
 use it::clock::SteppedClock;
 use it::cluster::{BOTH, Cluster, Voters, poll, security};

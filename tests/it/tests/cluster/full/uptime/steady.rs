@@ -1,6 +1,6 @@
 //! The clients that keep their connections, sessions and ids for the whole run. They retry nothing.
 
-use super::brokers::{Brokers, Member, Producer, batch};
+use crate::full::brokers::{Brokers, Member, Producer, batch};
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::{Offset, Timestamp};
