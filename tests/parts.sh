@@ -39,7 +39,7 @@ BINARY=$(realpath -sm "${TESTED_BINARY:-target/release/corelog}")
 KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
 # The prefixes of the simulator's variables, such as ROUGH_SEEDS.
 WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH ROT FULL CALM TWICE SHARE TIERED POWER DAYS BALANCE
-  FAILOVER HUNG STUCK MODES REPLACED CUT SLICED"
+  FAILOVER HUNG STUCK MODES REPLACED REMOVED CUT SLICED"
 
 has() { [[ " ${1//$'\n'/ } " == *" $2 "* ]]; }
 

@@ -155,6 +155,22 @@ fn a_compacted_log_starts_at_the_first_offset_that_any_replica_has() {
 }
 
 #[test]
+fn a_follower_repairs_the_rest_of_its_hole_once_the_leader_starts_after_its_own() {
+    let mut pair = pair("compact");
+    while_stopped(&mut pair.one, |rig| remove(rig, 0));
+    while_stopped(&mut pair.two, |rig| [0, 2].into_iter().for_each(|base| remove(rig, base)));
+    pair.apply(&[partition_in(7, 1, 0, &[1, 2, 3], &[1, 3], 1)]);
+    pair.pass(1_000);
+    assert_eq!(pair.two.lines("cannot repair"), 1, "broker 3 may still have offset 0");
+    pair.apply(&[isr(&[1, 2, 3])]);
+    report(&mut pair.one, 3, 2);
+    pair.pass(6_000);
+    pair.apply(&[isr(&[1, 3])]);
+    pair.pass(6_000);
+    assert_eq!([&mut pair.one, &mut pair.two].map(|rig| errors(rig, [0, 2, 4])), [[1, 0, 0]; 2]);
+}
+
+#[test]
 fn a_compacted_log_does_not_wait_long_for_a_replica_that_is_out_of_sync() {
     let mut pair = pair("compact");
     while_stopped(&mut pair.one, |rig| remove(rig, 0));

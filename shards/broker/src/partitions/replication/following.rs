@@ -54,6 +54,8 @@ pub(in crate::partitions) struct Following {
     /// Holes before this offset are not repaired: the leader lacks their records too, or lacks later records
     /// that this replica has.
     pub holes_from: Offset,
+    /// The offset whose absence on the leader ended the last repair.
+    pub leader_lacks: Option<Offset>,
     /// The first offset of a hole whose repair also replaces the records before it.
     pub widened_hole: Option<Offset>,
     /// The follower has fetched from its log end while out of sync, so the controller may have it in the ISR
@@ -241,7 +243,13 @@ impl Partitions {
             return self.on_refetched(now, node, key, hole, entry, effects);
         }
         partition.following.leader_hw = Offset(entry.high_watermark);
-        partition.following.leader_start = Offset(entry.log_start_offset);
+        let start = Offset(entry.log_start_offset);
+        partition.following.leader_start = start;
+        // The leader's own hole is gone, so it may have the rest of this follower's.
+        let repairs_again = partition.following.leader_lacks.take_if(|lacks| *lacks < start).is_some();
+        if repairs_again {
+            partition.following.holes_from = start;
+        }
         if let Some(first) =
             first.filter(|first| first.base < requested.offset && requested.offset <= first.last)
             && partition.log.log_start() == requested.offset
@@ -252,6 +260,9 @@ impl Partitions {
         }
         if entry.hole_end > requested.offset.0 {
             return self.on_leaders_hole(node, key, Offset(entry.hole_end), records, effects);
+        }
+        if repairs_again {
+            self.replication.dirty.push(key);
         }
         let records = match &entry.records {
             Some(Cow::Borrowed(records))

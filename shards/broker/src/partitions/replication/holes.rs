@@ -328,7 +328,7 @@ impl Partition {
     /// Keeps `hole`, because the leader cannot return the record at `lacks`.
     pub(super) fn abandon_repair(&mut self, hole: Hole, lacks: Offset, effects: &mut Effects) {
         (self.following.widened_hole, self.following.verified_end) = (None, None);
-        self.following.holes_from = hole.end.max(lacks);
+        (self.following.holes_from, self.following.leader_lacks) = (hole.end.max(lacks), Some(lacks));
         let mut fields = hole_fields(self, &hole);
         fields.push(("leader_lacks", lacks.0.to_string()));
         effects.log(Level::Error, "cannot repair corrupt batches: the leader's log is corrupt too", fields);
