@@ -93,7 +93,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
         "Idempotent `acks=all` to {PARTITIONS} partitions of three replicas, `min.insync.replicas=2`. Three nodes and the generator share all \
          CPUs and one disk. {rounds} rounds of {seconds} s ({STEADY_TIMES} times as long at the steady rate); no request is left out. \
          The equal rate is {EQUAL_SHARE} of Kafka's median throughput, or of Corelog's without Kafka. At that rate, the bare server's rounds \
-         alternate with Corelog's."
+         alternate with the last broker's."
     );
     let mut report = setup.begin("replicated", "Three replicas", &method)?;
     report.baseline = Some(run.baseline);
@@ -128,7 +128,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
                 cache.as_mut().filter(|_| is_large).map_or(Ok(()), PageCache::fill)
             };
             for _ in 0..run.rounds {
-                if is_equal && server == Server::Corelog && setup.servers.contains(&Server::Bare) {
+                if is_equal && brokers.last() == Some(&server) && setup.servers.contains(&Server::Bare) {
                     settle()?;
                     report.add(load.title, Server::Bare, &latencies(&load.run_bare(setup, run.seconds)?));
                 }
