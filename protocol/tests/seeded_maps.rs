@@ -8,7 +8,7 @@ use protocol::map::{Seeded, seed_maps};
 
 /// Returns ids that all collide: this constant from the hasher's source makes its product zero.
 fn ids() -> impl Iterator<Item = Uuid> {
-    let zero = 0x3f84_d5b5_b547_0917_u64.to_ne_bytes();
+    let zero = 0xc0ac_29b7_c97c_50dd_u64.to_le_bytes();
     (0..1_000_u64).map(move |n| {
         let mut id = [0; 16];
         id[..8].copy_from_slice(&n.to_ne_bytes());
