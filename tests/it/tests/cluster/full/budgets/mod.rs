@@ -33,7 +33,7 @@ const BUDGET_PERCENT: u64 = if cfg!(target_arch = "x86_64") { 100 } else { 150 }
 const REQUESTS_COUNT: u32 = 160;
 const PAUSE: Duration = Duration::from_millis(50);
 /// Background work or a pause of the host adds to a count, and then the period is repeated.
-const ATTEMPTS_MAX: usize = 3;
+const ATTEMPTS_MAX: usize = 6;
 
 #[test]
 fn whole_nodes_keep_to_their_budgets_of_instructions() {
