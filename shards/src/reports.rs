@@ -1,11 +1,13 @@
 //! The admin server's queries to a core, and their results. While a shard is stuck, its last results stand in
 //! for new ones.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use broker::metrics::TopicCounts;
 use broker::report::{CoreReport, Report, ReportRequest};
 use protocol::Map;
+
+use crate::sys::thread::lock;
 
 /// A query on its way to a core.
 pub struct PendingReport {
@@ -54,7 +56,7 @@ type TopicsSlice = (Vec<(Option<Arc<str>>, TopicCounts)>, Option<usize>);
 
 impl LastReports {
     pub fn record(&self, request: &ReportRequest, report: &Report, traffic: &[Traffic]) {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = lock(&self.0);
         match (request, report) {
             (_, Report::Core(core)) => (last.core, last.traffic) = (Some(core.clone()), traffic.to_vec()),
             (ReportRequest::Topics(from), Report::Topics { rows, next }) => {
@@ -66,7 +68,7 @@ impl LastReports {
 
     /// Responds with the last counters, and without partitions, groups or clients. Other queries fail.
     pub fn respond(&self, query: PendingReport, is_live: bool) {
-        let last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = lock(&self.0);
         let report = match (&query.request, &last.core) {
             (ReportRequest::Alive, _) if is_live => Report::Alive,
             (ReportRequest::Core, Some(core)) => Report::Core(core.clone()),
