@@ -159,7 +159,11 @@ impl Proxies {
             let url = self.variable(&["http_proxy", "HTTP_PROXY"])?;
             (in_url(url, None), self.variable(&["no_proxy", "NO_PROXY"]))
         };
-        proxy.filter(|_| !exceptions.unwrap_or_default().split(['|', ',']).any(|it| target.matches(it)))
+        // The SDK ignores the domains and networks in `NO_PROXY`, which other programs honour.
+        let is_exempt = exceptions.unwrap_or_default().split(['|', ',']).map(str::trim).any(|it| {
+            target.matches(it) || (!has_properties && (target.is_in_domain(it) || target.is_in_network(it)))
+        });
+        proxy.filter(|_| !is_exempt)
     }
 
     fn azure(&self, target: &Target) -> Option<Proxy> {
@@ -258,6 +262,11 @@ impl Target {
         inner.and_then(|inner| middle.split('*').try_fold(inner, skip)).is_some()
     }
 
+    /// Whether the host is below a domain such as `.svc` or `example.com`.
+    fn is_in_domain(&self, domain: &str) -> bool {
+        !domain.is_empty() && self.matches(&format!("*.{}", domain.trim_start_matches('.')))
+    }
+
     /// Whether the host is an address in a network such as `10.96.0.0/12`.
     fn is_in_network(&self, network: &str) -> bool {
         let (base, bits) = network.split_once('/').unwrap_or((network, "128"));
@@ -330,6 +339,12 @@ mod tests {
             (Aws, VARIABLES, "https://a", "vp:4"),
             (Aws, &format!("{VARIABLES};-Dhttp.proxyHost=p"), "https://a", ""),
             (Aws, &format!("{VARIABLES};no_proxy=b,s3.*.com"), "https://s3.eu.com", ""),
+            (Aws, &format!("{VARIABLES};NO_PROXY=a, .svc"), "https://minio.svc", ""),
+            (Aws, &format!("{VARIABLES};NO_PROXY=minio"), "https://bucket.minio", ""),
+            (Aws, &format!("{VARIABLES};NO_PROXY=10.0.0.0/8"), "https://10.1.2.3", ""),
+            (Aws, &format!("{VARIABLES};NO_PROXY=aws.com"), "https://s3.amazonaws.com", "vp:4"),
+            (Aws, VARIABLES, "https://a.", "vp:4"),
+            (Aws, &format!("{BOTH} -Dhttp.nonProxyHosts=minio"), "https://bucket.minio", "p:2"),
             (Azure, BOTH, "http://a", "s:1"),
             (Azure, VARIABLES, "https://a", ""),
             (Azure, &format!("{VARIABLES};{BOTH} -Djava.net.useSystemProxies=true"), "https://a", "vs:3"),
