@@ -178,6 +178,9 @@ fn issuer(builder: &MicrosoftAzureBuilder, environment: &Props) -> Result<Option
         _ if is_on(builder, Key::UseEmulator) || is_on(builder, Key::SkipSignature) => None,
         "auto" if FABRIC.into_iter().all(has) => {
             variables.url(variable(environment, Key::FabricTokenServiceUrl))?;
+            for key in FABRIC {
+                variables.token(variable(environment, key))?;
+            }
             None
         }
         "auto" if has(Key::Token) || has(Key::AccessKey) => None,

@@ -76,6 +76,19 @@ fn unusable_remote_storage_setting_is_named_in_the_error() {
     }
 }
 
+/// `object_store` would panic at the first request.
+#[test]
+fn fabric_variable_must_fit_into_a_header() {
+    let names = ["WORKLOAD_HOST", "SESSION_TOKEN", "CLUSTER_IDENTIFIER"];
+    let valid = crate::rig::azure(1)
+        + "$AZURE_FABRIC_TOKEN_SERVICE_URL=http://127.0.0.1:1\n"
+        + &names.map(|name| format!("$AZURE_FABRIC_{name}=a\n")).concat();
+    for name in names {
+        let error = config(&format!("{valid}$AZURE_FABRIC_{name}=a\rb")).err().unwrap_or_default();
+        assert!(error.contains(&format!("{name}: must be printable")), "{name}: {error}");
+    }
+}
+
 #[test]
 fn azure_variable_that_is_not_used_does_not_fail_startup() {
     for variable in [
