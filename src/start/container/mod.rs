@@ -23,7 +23,7 @@ pub use storage::holds_partitions;
 use crate::admin::java;
 use crate::args::{Exit, Reader};
 use crate::log::Level;
-use crate::node::development;
+use crate::node::{development, signal};
 use crate::output;
 use crate::settings::environment::Note;
 use crate::settings::{self, Settings};
@@ -152,6 +152,8 @@ fn is_in_images_home() -> bool {
 fn prepare(mut draft: Draft, args: &Args) -> Result<Settings, String> {
     let mut settings = draft.resolve(args)?;
     draft.maybe_enter_root()?;
+    // The check of GSSAPI starts a thread, which must not take the signals.
+    signal::block();
     // A startup with rejected settings must not persist the cluster id and the SCRAM users.
     settings.check_supported()?;
     storage::maybe_format(&mut draft, &settings)?;

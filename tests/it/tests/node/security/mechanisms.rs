@@ -339,3 +339,15 @@ fn a_keytab_without_the_principal_fails_startup() {
         );
     }
 }
+
+#[test]
+fn a_from_env_node_with_gssapi_stops_cleanly_on_sigterm() {
+    let Some(kdc) = Kdc::start(&[("node", &["kafka/127.0.0.1"])]) else { return };
+    let entry = kdc.jaas("node", "kafka/127.0.0.1");
+    let mut node =
+        super::node("SASL_PLAINTEXT", &[("listener.name.external.gssapi.sasl.jaas.config", &entry)]);
+    node.start_with(|command| _ = command.arg("--from-env").env("KAFKA_OPTS", kdc.java_option()));
+    node.wait_until_it_serves();
+    let status = node.stop();
+    assert!(status.success(), "{status}");
+}
