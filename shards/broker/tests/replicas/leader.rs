@@ -3,7 +3,7 @@
 use broker::messages::peer::PeerError;
 use protocol::ErrorCode;
 use protocol::client::alter_partition::{AlterPartitionResponse, ResponsePartitionData, ResponseTopicData};
-use protocol::client::fetch::{FetchRequest, ReplicaState};
+use protocol::client::fetch::{FetchRequest, FetchResponse, ReplicaState};
 use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use sim::assemble::Shape;
 use sim::rig::Rig;
@@ -111,6 +111,35 @@ fn a_pending_follower_fetch_wakes_on_records_and_returns_the_high_watermark_at_i
         both.map(|sent| rig.take_response(sent).map(|it| it.responses[0].partitions[0].high_watermark)),
         [Some(1); 2]
     );
+}
+
+/// The superseded fetch responds with a record while the later one already waits.
+#[test]
+fn a_follower_fetch_that_supersedes_another_wakes_on_a_record_and_lists_its_partition_once() {
+    for core in [0, 1] {
+        let mut rig = broker_of(1, Shape { shards: 2, ..Shape::with(&[]) }, &[1, 2, 3], 1);
+        write(&mut rig, "a");
+        let [first, second] = [core; 2].map(|core| rig.connect(core, PLAIN));
+        let opening = rig.send_over(first, 18, &FetchRequest { session_epoch: 0, ..fetch_of(2, 0) });
+        let session_id = rig.take_response(opening).expect("it does not wait").session_id;
+        let request = |session_epoch, offset, min_bytes| FetchRequest {
+            session_id,
+            session_epoch,
+            min_bytes,
+            max_wait_ms: 500,
+            ..fetch_of(2, offset)
+        };
+        let rows = |response: FetchResponse<'_>| {
+            let rows = response.responses.into_iter().flat_map(|topic| topic.partitions);
+            Vec::from_iter(rows.map(|row| batches(&row.records.unwrap_or_default())))
+        };
+        let superseded = rig.send_over(first, 18, &request(1, 0, 1_000));
+        assert!(rig.take_response(superseded).is_none());
+        let pending = rig.send_over(second, 18, &request(2, 1, 1));
+        assert_eq!(rows(rig.take_response(superseded).expect("it has lost its session")), ["0@5"]);
+        write(&mut rig, "b");
+        assert_eq!(rows(rig.take_response(pending).expect("the record wakes it")), ["1@5"], "shard {core}");
+    }
 }
 
 #[test]

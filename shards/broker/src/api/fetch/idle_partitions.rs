@@ -190,8 +190,9 @@ pub fn on_pass_ended(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
         let (mut woken, by_id) = (std::mem::take(&mut cx.scratch.woken), session.by_id);
         let defers = fetch.awaits_only_results(cx.now.mono);
         session.take_awake(|slot, member| {
-            let Some(entry) = fetch.entries.get(member.entry as usize).filter(|it| it.session_slot == slot)
-            else {
+            // A superseded fetch that returns records changes the member's rank, but not its index.
+            let entry = fetch.entries.get(member.entry as usize);
+            let Some(entry) = entry.filter(|it| it.session_slot.index == slot.index) else {
                 let TopicRef { name, id } = &*member.topic;
                 // For a deleted topic, the next sweep returns the error.
                 if let Some(known) = if by_id { cx.node.topic(*id) } else { cx.node.topic_named(name) } {
