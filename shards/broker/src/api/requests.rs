@@ -285,8 +285,7 @@ impl Requests {
     pub fn wake_idle_partition(&mut self, turn: &mut Turn<'_>, id: i32, index: u32) {
         let Some(session) = self.shared.fetch_sessions.get(id) else { return };
         if session.follower_state.is_some() {
-            self.shared.waiting.woken_fetches.extend(session.pending.filter(|_| !session.has_awake()));
-            session.activate(index);
+            self.shared.waiting.woken_fetches.extend(session.on_watch_fired(index));
         } else if let (Some(key), Some(request)) = (session.wake(index), session.pending) {
             self.wake(turn, request, Wake::IdlePartitionWoken(index, key));
         }

@@ -247,11 +247,6 @@ impl FetchSession {
         }
     }
 
-    #[must_use]
-    pub fn has_awake(&self) -> bool {
-        !self.awake.is_empty()
-    }
-
     /// Offers the partitions that are awake to a fetch, in the order in which they are read. Those that
     /// `take` declines stay awake.
     pub fn take_awake(&mut self, mut take: impl FnMut(Slot, &mut CachedPartition) -> bool) {
@@ -316,6 +311,15 @@ impl FetchSession {
         let key = self.is_stale(index).then(|| self.end_idle(index))?;
         self.activate(index);
         key
+    }
+
+    /// Activates a follower's partition whose watch has fired. Returns the pending fetch if this is the first
+    /// partition to wake it. A watch is never cancelled, so its index may no longer have a member.
+    #[inline]
+    pub fn on_watch_fired(&mut self, index: u32) -> Option<RequestRef> {
+        let is_first = self.awake.is_empty() && (index as usize) < self.members.len();
+        self.activate(index);
+        self.pending.filter(|_| is_first)
     }
 
     /// Moves one partition that is awake into the pending fetch.

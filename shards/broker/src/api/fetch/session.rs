@@ -342,6 +342,7 @@ pub mod tests {
     use crate::messages::fetch_session::{
         CACHED_PARTITION_SIZE, FetchPosition, SentPartition, Slot, TopicRef, session_size,
     };
+    use crate::messages::ids::ConnId;
 
     fn topic(name: &str) -> TopicRef {
         TopicRef { name: name.into(), id: Uuid::ZERO }
@@ -408,6 +409,18 @@ pub mod tests {
         assert_eq!(Vec::from_iter(recorded), [true, false, true, false]);
         session.update_partitions(topic("d"), [(0, WANTED)].into_iter());
         assert_eq!(Vec::from_iter(read(&mut session).into_iter().map(|(_, name)| name)), ["a", "c", "d"]);
+    }
+
+    /// Each wake-up scans all entries of the fetch.
+    #[test]
+    fn watches_wake_a_followers_fetch_once_after_it_has_forgotten_partitions() {
+        let mut session = FetchSession::new(false, Mono(0));
+        session.update_partitions(topic("a"), (0..4).map(|partition| (partition, WANTED)));
+        session.forget(&topic("a"), 0..2);
+        read(&mut session);
+        session.pending = Some(RequestRef { conn: ConnId(1), sequence: 0 });
+        let wakes = [3, 2, 1, 0].map(|index| session.on_watch_fired(index).is_some());
+        assert_eq!(wakes, [false, false, true, false]);
     }
 
     #[test]
