@@ -61,14 +61,6 @@ fn large_join_groups_that_wait_for_a_member_leave_the_request_memory_to_others()
     ];
     let node = Node::up("waiting-joins", &settings);
     let connect = || Connection::connect(node.address(), "member", WAIT_MAX).expect("it listens");
-    let join = |group: &'static str, size: usize| JoinGroupRequest {
-        group_id: group.into(),
-        session_timeout_ms: 600_000,
-        rebalance_timeout_ms: 600_000,
-        protocol_type: "app".into(),
-        protocols: vec![JoinGroupRequestProtocol { name: "p".into(), metadata: vec![1; size].into() }],
-        ..Default::default()
-    };
     let mut first = connect();
     eventually("the first member has joined", || {
         let find = FindCoordinatorRequest { key: "g".into(), ..Default::default() };
@@ -82,4 +74,58 @@ fn large_join_groups_that_wait_for_a_member_leave_the_request_memory_to_others()
     }
     let error_code = first.call(&join("other", 100_000), 3).expect("a response").error_code;
     assert_eq!(error_code, 0);
+}
+
+#[test]
+fn large_sync_groups_that_wait_for_their_leaders_leave_the_request_memory_to_others() {
+    let settings = [
+        ("queued.max.request.bytes", "67108864"),
+        ("socket.request.max.bytes", "33554432"),
+        ("offsets.topic.num.partitions", "1"),
+        ("group.initial.rebalance.delay.ms", "0"),
+    ];
+    let node = Node::up("waiting-syncs", &settings);
+    let connect = || Connection::connect(node.address(), "member", WAIT_MAX).expect("it listens");
+    let mut leader = connect();
+    let mut waiting = Vec::new();
+    for group in ["a", "b", "c", "d", "e", "f"] {
+        let id = eventually("the leader has joined", || {
+            let find = FindCoordinatorRequest { key: group.into(), ..Default::default() };
+            (leader.call(&find, 3).expect("a response").error_code == 0).then_some(())?;
+            let joined = leader.call(&join(group, 1), 3).expect("a response");
+            (joined.error_code == 0).then(|| joined.member_id.to_string())
+        });
+        let mut follower = connect();
+        follower.send(&join(group, 1), 3).expect("the node reads the request");
+        let rejoin = JoinGroupRequest { member_id: id.clone().into(), ..join(group, 1) };
+        let (member_id, generation_id) = eventually("the follower has joined", || {
+            let joined = leader.call(&rejoin, 3).expect("a response");
+            let other = joined.members.iter().find(|member| member.member_id != id)?;
+            Some((other.member_id.to_string(), joined.generation_id))
+        });
+        // The leader sends no SyncGroup, so this one waits.
+        let assignment =
+            SyncGroupRequestAssignment { member_id: id.into(), assignment: vec![2; SIZE].into() };
+        let sync = SyncGroupRequest {
+            group_id: group.into(),
+            generation_id,
+            member_id: member_id.into(),
+            assignments: vec![assignment],
+            ..Default::default()
+        };
+        follower.send(&sync, 3).expect("the node reads the request");
+        waiting.push(follower);
+    }
+    assert_eq!(leader.call(&join("other", 100_000), 3).expect("a response").error_code, 0);
+}
+
+fn join(group: &'static str, size: usize) -> JoinGroupRequest<'static> {
+    JoinGroupRequest {
+        group_id: group.into(),
+        session_timeout_ms: 600_000,
+        rebalance_timeout_ms: 600_000,
+        protocol_type: "app".into(),
+        protocols: vec![JoinGroupRequestProtocol { name: "p".into(), metadata: vec![1; size].into() }],
+        ..Default::default()
+    }
 }

@@ -26,8 +26,7 @@ use protocol::wire::Reader;
 
 use super::{Part, allows, dispatch_all};
 use crate::api::gather::Gather;
-use crate::api::waiting::Wait;
-use crate::api::{Cx, Outcome, PLAIN_REQUEST_SIZE_MAX};
+use crate::api::{Cx, Outcome};
 use crate::coordinators::{group_errors, has_consumer_protocol};
 
 /// Starts a JoinGroup.
@@ -47,10 +46,8 @@ pub fn sync(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             let error_code = ErrorCode::InconsistentGroupProtocol.code();
             cx.respond(SyncGroupResponse { error_code, ..Default::default() })
         }
-        Ok(request) => {
-            let request = Request::Sync(request.into_owned());
-            forward_charged(cx, request, body)
-        }
+        // It may wait minutes for the leader, so it keeps no request memory either.
+        Ok(request) => forward_body(cx, Request::Sync(request.into_owned())),
         Err(_) => Outcome::MALFORMED,
     }
 }
@@ -97,20 +94,7 @@ fn forward_body(cx: &mut Cx<'_>, request: Request) -> Outcome {
     dispatch_all(cx, vec![part], finish)
 }
 
-/// Like [`forward_body`], for a SyncGroup, which may be as large as a Produce. See [`Gather::frame`].
-fn forward_charged(cx: &mut Cx<'_>, request: Request, body: BytesMut) -> Outcome {
-    let outcome = forward_body(cx, request);
-    if body.len() > PLAIN_REQUEST_SIZE_MAX
-        && let Some(mut wait) = cx.waiting.entry(cx.request)
-        && let Wait::Gather(gather) = wait.get_mut()
-    {
-        gather.frame = Some(body);
-    }
-    outcome
-}
-
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    gather.frame = None;
     match gather.take_responses().pop() {
         Some(Response::Join(response)) => cx.respond(response),
         Some(Response::Sync(response)) => cx.respond(response),
