@@ -17,6 +17,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use broker::messages::ids::ConnId;
 use bytes::{Bytes, BytesMut};
+use protocol::Mono;
 
 /// The node-wide memory budget for requests that are received and not yet completed.
 pub struct Budget {
@@ -26,6 +27,10 @@ pub struct Budget {
     allowance: u64,
     /// Whether a core holds the *overdraft*: the right to read one frame beyond the budget.
     is_overdrawn: AtomicBool,
+    /// Until `claimed_until`, the overdraft is kept for a core that last acquired it at `claimant_held_at`.
+    /// A race between the two only changes which core is next.
+    claimed_until: AtomicU64,
+    claimant_held_at: AtomicU64,
     /// Cores with connections that wait for memory.
     waiting: AtomicU32,
     cores: AtomicU64,
@@ -47,6 +52,8 @@ impl Budget {
             used: AtomicU64::new(0),
             limit: AtomicU64::new(limit),
             is_overdrawn: AtomicBool::new(false),
+            claimed_until: AtomicU64::new(0),
+            claimant_held_at: AtomicU64::new(0),
             waiting: AtomicU32::new(0),
             cores: AtomicU64::new(0),
             unsent: AtomicU64::new(0),
@@ -112,6 +119,11 @@ const IDLE_BYTES_MAX: usize = 256 << 10;
 const UNSENT_BYTES_ALLOWANCE: u64 = 32 << 20;
 /// Lent buffers checked per call, so that a turn never scans a long list.
 const RECLAIM_CHECKS_MAX: usize = 32;
+/// A core claims the overdraft after this long without it, for each core that waits. The overdraft is unused
+/// until the claimant's next retry, so claims must be rare.
+const CLAIM_DELAY_MS: i64 = 50;
+/// A claim lasts for a few retries. Then it lapses, since its core may be stuck or no longer wait.
+const CLAIM_MS: i64 = 30;
 
 impl Buffers {
     pub fn new(budget: Arc<Budget>) -> Self {
@@ -263,6 +275,25 @@ impl Buffers {
     /// Tries to acquire the right to exceed the budget, which one core holds at a time.
     pub fn acquire_overdraft(&self) -> bool {
         !self.budget.is_overdrawn.swap(true, Ordering::Relaxed)
+    }
+
+    /// Like `acquire_overdraft`, but yields to a waiting core that has been without it for longer. This core
+    /// last acquired it at `held_at`.
+    pub fn acquire_overdraft_in_turn(&self, held_at: Mono, now: Mono) -> bool {
+        let Budget { claimed_until, claimant_held_at, waiting, .. } = &*self.budget;
+        let is_claimed = now.0 < claimed_until.load(Ordering::Relaxed);
+        if is_claimed && claimant_held_at.load(Ordering::Relaxed) < held_at.0 {
+            return false;
+        }
+        if self.acquire_overdraft() {
+            claimed_until.store(0, Ordering::Relaxed);
+            return true;
+        }
+        if now >= held_at.after_ms(CLAIM_DELAY_MS * i64::from(waiting.load(Ordering::Relaxed).max(1))) {
+            claimant_held_at.store(held_at.0, Ordering::Relaxed);
+            claimed_until.store(now.after_ms(CLAIM_MS).0, Ordering::Relaxed);
+        }
+        false
     }
 
     /// Releases the right to exceed the budget.

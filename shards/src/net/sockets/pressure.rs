@@ -2,7 +2,7 @@
 //!
 //! - A connection between frames is read in small steps, so small requests are always served.
 //! - Of the frames that need more memory, the node reads one at a time (the *overdraft*), and starts the next
-//!   when that memory is released. So there is always progress.
+//!   when that memory is released. The cores take turns, so each makes progress.
 //! - A slow client keeps its buffer and passes the overdraft on, while the excess is within the budget's
 //!   *allowance*. So steady senders proceed side by side, and stalled ones show that they are. The budget is
 //!   exceeded only by the allowance, one frame and the minimum buffers.
@@ -62,7 +62,7 @@ pub(super) struct Pressure {
     /// The overdraft goes to the oldest and the newest of `starved` in turn, so that a client does not wait
     /// until a crowd of stalled ones has been tried.
     is_newest_next: bool,
-    /// When `holder` acquired the overdraft.
+    /// When this core last acquired the overdraft.
     held_since: Mono,
     /// Connections with a frame in the reserve, until its memory is released.
     reserved: Vec<ConnId>,
@@ -98,7 +98,7 @@ impl Pressure {
     }
 
     fn try_overdraft(&mut self, conn: &mut Conn, buffers: &Buffers, now: Mono) -> bool {
-        if buffers.acquire_overdraft() {
+        if buffers.acquire_overdraft_in_turn(self.held_since, now) {
             conn.input.overdraw();
             (self.holder, self.held_since, conn.progress_at) = (Some(conn.id), now, now);
         }

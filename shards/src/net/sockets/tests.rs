@@ -409,6 +409,48 @@ fn pipelined_fetches_do_not_monopolize_the_reserved_request_memory() {
     assert_eq!(delivered.len(), ids.len());
 }
 
+/// Three shards with endless producers share a budget that stays full. The last shard gets stuck at
+/// `stuck_ms`. Returns the longest time for which each has received no request.
+fn longest_waits_ms(stuck_ms: i64) -> [i64; 3] {
+    let budget = Budget::new(0);
+    let mut shards = [(); 3].map(|()| {
+        let (mut sockets, mut backend, ids, others) = connected(2);
+        sockets.buffers = Buffers::new(budget.clone());
+        backend.frame_size = 20_000;
+        let readable = Readiness { readable: true, ..Readiness::default() };
+        ids.iter().for_each(|(conn, _)| sockets.changed(WatchKey(conn.0), readable, &mut backend));
+        (sockets, backend, others)
+    });
+    let (mut waits_ms, mut longest_ms) = ([0; 3], [0; 3]);
+    for ms in (0..2_000).step_by(10) {
+        let (now, running_count) = (Mono(0).after_ms(ms), if ms < stuck_ms { 3 } else { 2 });
+        for (index, (sockets, backend, _)) in shards[..running_count].iter_mut().enumerate() {
+            // A shard that releases the overdraft reads again before another one wakes.
+            let mut events = Vec::new();
+            sockets.tick(now, backend, &mut events);
+            sockets.read(now, backend, &mut events);
+            let has_request = events.iter().any(|event| matches!(event, Event::Frame { .. }));
+            waits_ms[index] = if has_request { 0 } else { waits_ms[index] + 10 };
+            longest_ms[index] = waits_ms[index].max(longest_ms[index]);
+        }
+    }
+    longest_ms
+}
+
+#[test]
+fn shards_take_turns_at_the_overdraft() {
+    let waits_ms = longest_waits_ms(i64::MAX);
+    assert!(waits_ms.iter().all(|ms| *ms < 400), "{waits_ms:?}");
+}
+
+#[test]
+fn shard_that_gets_stuck_while_it_waits_for_the_overdraft_loses_its_turn() {
+    // It stops just before its first turn.
+    let first_wait_ms = longest_waits_ms(300)[2];
+    let waits_ms = longest_waits_ms(first_wait_ms);
+    assert!(waits_ms.iter().all(|ms| *ms < 400), "{waits_ms:?}");
+}
+
 /// Each client sends one request of 200 KB, of which `arrived` gives the bytes by client and millisecond. The
 /// budget and its allowance hold ten requests each. Returns when each was delivered, and how many were
 /// closed.
