@@ -82,10 +82,12 @@ impl Log {
         if is_busy || end > self.last_stable_offset() {
             return None;
         }
+        // An empty segment may stand in for removed ones that were copied, and the later copy wins.
+        let first = if self.segments[at].written.size == 0 { base.max(from) } else { base };
         let mut epochs = self.epochs.clone();
         epochs.truncate_from_end(end);
         let leader_epochs = epochs.encode().into();
-        epochs.truncate_from_start(base);
+        epochs.truncate_from_start(first);
         // The metadata has no way to describe a segment without leader epochs.
         epochs.latest()?;
         let bytes_after = self.segments.range(at + 1..).map(|it| u64::from(it.written.size)).sum();
@@ -93,18 +95,20 @@ impl Log {
         let holes = self.holes.iter().chain(cleared.map(|(_, hole)| hole));
         let holes = holes.filter(|hole| hole.segment == base).copied().collect();
         let segment = &mut self.segments[at];
+        let aborted = segment.aborted.iter().filter(|txn| txn.last >= first);
+        let txn_index: Bytes = aborted.flat_map(AbortedTxn::encode).collect();
         let index = |file, len| match len {
             0 => IndexSource::Bytes(Bytes::new()),
             len => IndexSource::File { file, len: Some(len) },
         };
         Some(ClosedSegment {
-            base,
+            base: first,
             end,
             size_bytes: segment.written.size,
             max_timestamp: segment.largest_timestamp(),
             bytes_after,
             epochs: epochs.entries().to_vec(),
-            is_txn_index_empty: segment.aborted.is_empty(),
+            is_txn_index_empty: txn_index.is_empty(),
             file: segment.id(),
             holes,
             dir: self.dir.clone(),
@@ -112,7 +116,7 @@ impl Log {
             offset_index: index(segment.index_file(), segment.written.index_entries * 8),
             time_index: index(segment.timeindex_file(), segment.written.time_entries * 12),
             leader_epochs,
-            txn_index: segment.aborted.iter().flat_map(AbortedTxn::encode).collect(),
+            txn_index,
             producers_max: self.config.producers_max,
         })
     }

@@ -3,9 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use crate::support::mem::MemDisk;
-use protocol::Offset;
+use protocol::{Offset, ProducerId};
 use storage::jobs::open::{OpenReport, OpenRules, open_log};
 use storage::log::{Log, ReadError};
+use storage::txn_index::AbortedTxn;
 use storage::{Disk, LogConfig, names};
 
 const DIR: &str = "/data/t-0";
@@ -195,5 +196,21 @@ fn the_files_that_a_kill_leaves_of_a_compaction_do_not_hide_a_removed_start() {
         let rules = OpenRules { holes_above_recovery_point: true, is_replicated: true, ..rules };
         let (loaded, _) = open_log(&disk, Path::new(DIR), &rules).unwrap();
         assert_eq!(holes(&crate::support::log_of(loaded, &config)), expected);
+    }
+}
+
+#[test]
+fn the_copy_of_an_emptied_segment_lists_no_abort_before_its_first_offset() {
+    let disk = replica(&[(0, &[]), (3, &[3])]);
+    let txn =
+        AbortedTxn { producer_id: ProducerId(1), first: Offset(0), last: Offset(1), last_stable: Offset(2) };
+    disk.write_atomic(&path(0, names::TXNINDEX), &txn.encode()).unwrap();
+    disk.write_atomic(&path(0, names::LOST), &[]).unwrap();
+    disk.write_atomic(&Path::new(DIR).join(names::LEADER_EPOCHS), b"0\n1\n0 0\n").unwrap();
+    let (mut log, _) = open(&disk, false, false);
+    log.on_high_watermark(Offset(4));
+    for (from, is_empty) in [(Offset(1), false), (Offset(2), true)] {
+        let closed = log.closed_segment(from).unwrap();
+        assert_eq!((closed.base, closed.is_txn_index_empty), (from, is_empty));
     }
 }

@@ -596,3 +596,19 @@ fn removed_segments_move_the_log_start_only_if_remote_storage_lacks_them() {
         }
     }
 }
+
+#[test]
+fn the_copy_of_removed_segments_hides_no_record_that_remote_storage_has() {
+    let mut rig = tiered(&[]);
+    alter(&mut rig, &[("remote.copy.lag.ms", "1000000")]);
+    produce(&mut rig, "t", 2);
+    assert_eq!(remote(&rig), [0, 1, 2, 3]);
+    for base in 0..5 {
+        rig.disk().remove_file(&rig.path(&format!("t-0/{base:020}.log"))).unwrap();
+    }
+    rig.restart();
+    alter(&mut rig, &[("remote.copy.lag.ms", "0")]);
+    rig.pass(3 * ROUNDS_MS);
+    assert_eq!(offsets_from(&mut rig, 0), [0, 1, 2, 3, 5, 6]);
+    assert_eq!((remote(&rig), local(&rig)), (vec![0, 1, 2, 3, 4, 5], vec![5, 6]));
+}
