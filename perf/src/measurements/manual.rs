@@ -194,13 +194,12 @@ fn readme(headline: &Results, reports: &BTreeMap<&str, Value>) -> String {
     for (label, source, quantity, unit) in README {
         let pair = match source {
             Source::Headline(row) => {
-                measured_on.extend(headline.cpus(row).map(|cpus| (row.name(), cpus)));
+                measured_on.extend(system(&headline.row(row)["environment"]).map(|it| (row.name(), it)));
                 pages::plain_pair(headline, row, quantity)
             }
             Source::Report(command, row) => {
                 let json = &reports[command];
-                measured_on
-                    .extend(machine::cpus(&json["environment"]).map(|cpus| (command.to_owned(), cpus)));
+                measured_on.extend(system(&json["environment"]).map(|it| (command.to_owned(), it)));
                 let [corelog, kafka] = medians(&Results(json["result"].clone()), row, quantity);
                 corelog.zip(kafka).map(<[f64; 2]>::from)
             }
@@ -208,10 +207,30 @@ fn readme(headline: &Results, reports: &BTreeMap<&str, Value>) -> String {
         let [corelog, kafka] = [0, 1].map(|side| show(pair.map(|pair| pair[side]), unit));
         table.push(cells![label, corelog, kafka]);
     }
+    let version = headline.row(Row::Keyed)["corelog"].as_str().and_then(|line| line.split(' ').nth(1));
+    let busy_percent = headline.median(Row::Keyed, "kafka.machine_percent");
+    let busy = busy_percent.filter(|percent| *percent >= BUSY_PERCENT_MIN).map(|percent| {
+        format!(
+            "Under load Kafka had next to no CPU to spare, which lengthens its latency: \
+             the machine was {percent:.0} % busy even in the first row.\n"
+        )
+    });
     format!(
-        "{out}\nCorelog's packaged build and Kafka ran on the same file system, in a virtual machine where brokers and clients shared {}.\n",
-        machines(measured_on.into_iter())
+        "{out}\nThe packaged build of Corelog {} and Kafka ran in a virtual machine, where brokers and clients shared {}.\n{}",
+        version.unwrap_or("(unknown version)"),
+        machines(measured_on.into_iter()),
+        busy.unwrap_or_default()
     )
+}
+
+/// From this load of the machine on, the README warns that Kafka lacked CPU.
+const BUSY_PERCENT_MIN: f64 = 80.0;
+
+/// The processors, the kernel's series and the file system of a result.
+fn system(environment: &Value) -> Option<String> {
+    let series: Vec<&str> = environment["kernel"].as_str()?.split(['.', '-']).take(2).collect();
+    let filesystem = environment["filesystem"].as_str()?;
+    Some(format!("{}, on Linux {} and {filesystem}", machine::cpus(environment)?, series.join(".")))
 }
 
 /// Corelog's figure in a report, and Kafka's if it may be compared.
@@ -300,6 +319,25 @@ mod tests {
         }
         let is_commit = |word: &&str| word.len() >= 8 && word.chars().all(|c| c.is_ascii_hexdigit());
         assert_eq!(readme.split(|c: char| !c.is_alphanumeric()).find(is_commit), None);
+    }
+
+    #[test]
+    fn readme_names_the_release_the_kernel_the_file_system_and_a_busy_machine() {
+        let text = |busy_percent: f64| {
+            let environment =
+                json!({ "cpu": "X", "cpus": 4, "kernel": "6.1.0-9-amd64", "filesystem": "xfs" });
+            let keyed =
+                json!({ "corelog": "corelog 1.2.3 (Apache Kafka 4.4.0)", "environment": environment });
+            let mut results = Results(json!({ "rows": { "keyed": keyed } }));
+            results.add(Row::Keyed, "kafka.machine_percent", busy_percent);
+            readme(&results, &SCALE.iter().map(|line| (line.1, Value::Null)).collect())
+        };
+        for expected in
+            ["Corelog 1.2.3 and", "4 CPUs (X), on Linux 6.1 and xfs.", "no CPU to spare", "97 % busy"]
+        {
+            assert!(text(97.0).contains(expected), "{expected}\n\n{}", text(97.0));
+        }
+        assert!(!text(40.0).contains("to spare"));
     }
 
     #[test]

@@ -300,9 +300,9 @@ impl GoalResult {
             .map(|(tail, probe)| tail.zip(probe).is_some_and(|(tail, probe)| pauses::is_hosts(tail, probe)))
     }
 
-    /// Corelog's figure and the reference figure, if the pair needs no warning that it favours Corelog.
-    pub(super) fn plain_pair(&self) -> Option<[f64; 2]> {
-        (!self.is_kafka_cold).then_some([self.own?, self.other?])
+    /// Corelog's figure and the reference figure.
+    pub(super) fn pair(&self) -> Option<[f64; 2]> {
+        Some([self.own?, self.other?])
     }
 
     /// Formats Corelog's figure and the reference figure, with their unit and the probe.

@@ -12,6 +12,7 @@ mod one_core;
 pub mod pages;
 mod plot;
 mod results;
+mod takes;
 mod three_nodes;
 mod zgc;
 

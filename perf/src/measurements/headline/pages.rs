@@ -42,7 +42,7 @@ fn against_kafka(results: &Results) -> Vec<GoalResult> {
     // That p99 depends on the file system, so it appears only beside the others, in `file_systems`.
     let is_compared =
         |goal: &Goal| goal.reference == Reference::Kafka && (goal.row, goal.quantity) != (Row::Steady, P99.0);
-    goals.filter(is_compared).map(|goal| goal.evaluate(results)).collect()
+    goals.filter(is_compared).map(|goal| goal.evaluate(&results.best_for_kafka(goal))).collect()
 }
 
 fn ratio_of(result: &GoalResult) -> String {
@@ -197,9 +197,13 @@ pub(crate) fn compared_rows() -> impl Iterator<Item = Row> {
     against_kafka(&Results::default()).into_iter().map(|result| result.goal.row)
 }
 
-/// Corelog's and Kafka's figures in one line of [`comparison`], for a table without footnotes.
+/// Corelog's and Kafka's figures in one line of [`comparison`], for a table without footnotes. A Kafka that
+/// was still compiling needs none if it did better than a warmed one in another take.
 pub(crate) fn plain_pair(results: &Results, row: Row, quantity: &str) -> Option<[f64; 2]> {
-    against_kafka(results).iter().find(|it| (it.goal.row, it.goal.quantity) == (row, quantity))?.plain_pair()
+    let best =
+        against_kafka(results).into_iter().find(|it| (it.goal.row, it.goal.quantity) == (row, quantity))?;
+    let mut takes = results.takes().map(|take| best.goal.evaluate(&take));
+    best.pair().filter(|_| takes.any(|take| take.pair().is_some() && !take.is_kafka_cold))
 }
 
 /// Renders the table for users, which has the plot's ratios.
@@ -224,8 +228,8 @@ pub(crate) fn file_systems(results: &Results) -> String {
         let own = format!("The machine's own {}", filesystem(rows[0]));
         [own, "A new ext4 with a journal".to_owned(), "A new XFS".to_owned()].into_iter().zip(rows)
     };
-    let evaluate = |row, quantity, kafka_row, bound| {
-        goals::goal("", row, quantity, Reference::KafkaIn(kafka_row), bound).evaluate(results)
+    let goal = |row, quantity, kafka_row, bound| {
+        goals::goal("", row, quantity, Reference::KafkaIn(kafka_row), bound)
     };
     let cells_of = |result: GoalResult| {
         let [own, other] = result.figures();
@@ -234,15 +238,18 @@ pub(crate) fn file_systems(results: &Results) -> String {
     let mut out = String::new();
     let mut table = Table::begin(&mut out, cells!["Produce p99 at 16 MB/s", "Corelog", "Kafka"]);
     for (title, row) in lines([Row::Steady, Row::Ext4, Row::Xfs]) {
-        let [own, other] = cells_of(evaluate(row, P99, Row::Steady, Bound::AtMost(NO_GOAL)));
+        let p99 = goal(row, P99, Row::Steady, Bound::AtMost(NO_GOAL));
+        let [own, other] = cells_of(p99.evaluate(&results.best_for_kafka(p99)));
         table.push(cells![title, own, other]);
     }
     out.push('\n');
     let header = cells!["Highest throughput", "Corelog", "Kafka", "Corelog's p99.9 at that rate"];
     let mut table = Table::begin(&mut out, header);
     for (title, row) in lines([Row::Saturated, Row::SaturatedExt4, Row::SaturatedXfs]) {
-        let [own, other] = cells_of(evaluate(row, BYTES, Row::Saturated, Bound::AtLeast(NO_GOAL)));
-        let [tail, _] = cells_of(evaluate(row, P999, Row::Saturated, Bound::AtMost(NO_GOAL)));
+        let throughput = goal(row, BYTES, Row::Saturated, Bound::AtLeast(NO_GOAL));
+        let take = results.best_for_kafka(throughput);
+        let [own, other] = cells_of(throughput.evaluate(&take));
+        let [tail, _] = cells_of(goal(row, P999, Row::Saturated, Bound::AtMost(NO_GOAL)).evaluate(&take));
         table.push(cells![title, own, other, tail]);
     }
     out

@@ -118,6 +118,8 @@ impl Results {
                 println!("{} keeps the figures that it had", row.name());
                 *self.row_mut(row) = earlier.row(row).clone();
             }
+        } else {
+            self.keep_earlier_takes(row, earlier);
         }
         !has_failed
     }

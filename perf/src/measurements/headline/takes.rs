@@ -1,0 +1,96 @@
+//! A row that is measured again with the same binary on the same machine keeps its earlier takes.
+//!
+//! Invariant: a retake cannot improve a published ratio, since the pages show the take that is best for Kafka.
+
+use serde_json::Value;
+
+use super::Row;
+use super::goals::Goal;
+use crate::rig::results::{Results, push};
+
+/// A row's field with its earlier complete takes, oldest first.
+const EARLIER_TAKES: &str = "earlier_takes";
+
+impl Results {
+    pub(super) fn keep_earlier_takes(&mut self, row: Row, earlier: &Self) {
+        let mut take = earlier.row(row).clone();
+        let is_same = |field: &str| take.pointer(field) == self.row(row).pointer(field);
+        let fields = ["/corelog", "/environment/cpu", "/environment/cpus", "/environment/filesystem"];
+        if take["state"] != "done" || !fields.into_iter().all(is_same) {
+            return;
+        }
+        let mut takes = take.as_object_mut().and_then(|it| it.remove(EARLIER_TAKES)).unwrap_or_default();
+        push(&mut takes, take);
+        self.row_mut(row)[EARLIER_TAKES] = takes;
+    }
+
+    /// These results, and then a copy for each earlier take, in which that take replaces its row.
+    pub(super) fn takes(&self) -> impl Iterator<Item = Self> {
+        let rows = self.0["rows"].as_object().into_iter().flatten();
+        let earlier = rows.flat_map(move |(name, row)| {
+            row[EARLIER_TAKES].as_array().into_iter().flatten().map(move |take: &Value| {
+                let mut results = self.clone();
+                *results.row_mut(name) = take.clone();
+                results
+            })
+        });
+        std::iter::once(self.clone()).chain(earlier)
+    }
+
+    /// The one of [`Self::takes`] in which Corelog is least ahead in `goal`.
+    pub(super) fn best_for_kafka(&self, goal: Goal) -> Self {
+        let lead = |take: &Self| goal.evaluate(take).times_better().map_or(f64::INFINITY, |(times, _)| times);
+        self.takes().min_by(|one, other| lead(one).total_cmp(&lead(other))).expect("there is a latest take")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::super::pages::{comparison, file_systems, plain_pair};
+    use super::*;
+
+    /// Each take has its binary, Kafka's throughput and its compiler's share. Corelog reaches 240 MB/s.
+    fn measure(takes: &[(&str, f64, f64)]) -> Results {
+        let mut results = Results::default();
+        for &(binary, rate, compiler) in takes {
+            let earlier = results.clone();
+            results.0["corelog"] = json!(binary);
+            results.reset(Row::Saturated);
+            results.add(Row::Saturated, "corelog.mb_per_s", 240.0);
+            results.add_round(Row::Saturated, "kafka", &[("mb_per_s", rate), ("compiler_percent", compiler)]);
+            results.row_mut(Row::Saturated)["state"] = json!("done");
+            assert!(results.conclude(Row::Saturated, "", &earlier));
+        }
+        results
+    }
+
+    fn kafka_in_readme(takes: &[(&str, f64, f64)]) -> Option<f64> {
+        plain_pair(&measure(takes), Row::Saturated, "mb_per_s").map(|[_, kafka]| kafka)
+    }
+
+    #[test]
+    fn every_table_shows_the_take_that_is_best_for_kafka() {
+        let mut takes = [("a", 120.0, 1.0), ("a", 80.0, 1.0), ("a", 90.0, 1.0)];
+        for _ in 0..takes.len() {
+            assert_eq!(kafka_in_readme(&takes), Some(120.0));
+            for table in [comparison, file_systems].map(|render| render(&measure(&takes))) {
+                assert!(table.contains("| 240 MB/s | 120 MB/s |"), "{table}");
+            }
+            takes.rotate_left(1);
+        }
+    }
+
+    #[test]
+    fn kafka_that_was_still_compiling_reaches_the_readme_only_if_it_beat_a_warmed_one() {
+        assert_eq!(kafka_in_readme(&[("a", 120.0, 9.0), ("a", 80.0, 1.0)]), Some(120.0));
+        assert_eq!(kafka_in_readme(&[("a", 60.0, 9.0), ("a", 80.0, 1.0)]), Some(80.0));
+        assert_eq!(kafka_in_readme(&[("a", 120.0, 9.0), ("a", 80.0, 9.0)]), None);
+    }
+
+    #[test]
+    fn another_binary_drops_the_earlier_takes() {
+        assert_eq!(kafka_in_readme(&[("a", 120.0, 1.0), ("a", 110.0, 1.0), ("b", 80.0, 1.0)]), Some(80.0));
+    }
+}
