@@ -7,7 +7,6 @@
 use std::hash::BuildHasher;
 use std::sync::Arc;
 
-use bytes::BytesMut;
 use coordinator::Response;
 use coordinator::consumer::expression::Expression;
 use protocol::{ErrorCode, PartitionIndex, Set, Uuid};
@@ -65,9 +64,6 @@ pub struct Gather {
     pub transaction: Option<Arc<Transactional>>,
     /// ListTransactions only: the transactional id pattern. The handler takes it out again.
     pub pattern: Option<Box<Expression>>,
-    /// A large SyncGroup only: the request, so that it counts against the request memory while its decoded
-    /// copy is pending. The handler takes it out again.
-    pub frame: Option<BytesMut>,
     topics: Vec<GatherTopic>,
     entries: Vec<GatherEntry>,
     names: String,
@@ -86,7 +82,6 @@ impl Gather {
             repeats: false,
             transaction: None,
             pattern: None,
-            frame: None,
             topics: Vec::new(),
             entries: Vec::new(),
             names: String::new(),
