@@ -5,19 +5,23 @@
 //! `corelog config check` covers the other settings.
 
 use super::overlay::{Change, Overlay};
-use super::{may_have_gaps, of, quorum_faults};
+use super::{of, quorum_faults};
 use crate::commands::migrate;
 use crate::format::log_dirs::LogDirs;
 use crate::os;
 use crate::settings;
 use crate::settings::verdict::{self, Dynamic, Host};
 use metadata::config::Props;
+use metadata::config::dynamic::Layers;
 use metadata::config::static_config::{Notices, StaticConfig};
+use metadata::config::topic::TopicConfig;
 use metadata::config::unsupported::{self, Verdict};
 use metadata::image::Image;
-use protocol::{BrokerId, Offset, Uuid};
+use metadata::topics;
+use protocol::{BrokerId, Mono, Now, Offset, Rng, Uuid};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
+use storage::config::Tiering;
 use storage::jobs::dir::{LockedDir, LogDir, PartitionDir, open_log_dir};
 use storage::jobs::disk::StdDisk;
 use storage::jobs::open::{OpenReport, OpenRules, open_log};
@@ -25,14 +29,17 @@ use storage::jobs::{log_start, truncate};
 use storage::log::Loaded;
 use storage::meta_properties::MetaProperties;
 use storage::names::{self, DirKind, DirName};
-use storage::{Disk, LogConfig};
+use storage::{Disk, Log, LogConfig};
 
 const METADATA_DIR: &str = "__cluster_metadata-0";
+const TIERED_STORAGE_KEY: &str = "remote.log.storage.system.enable";
 
 /// The lines of the report, by section.
 #[derive(Default)]
 struct Findings {
     errors: Vec<String>,
+    /// Settings without which a start fails.
+    required: Vec<String>,
     /// Records that a start would remove.
     truncations: Vec<String>,
     changes: Vec<String>,
@@ -53,6 +60,7 @@ pub fn report(dirs: &[&Path]) -> (String, u8) {
     }
     for (what, lines) in [
         ("A node would not start", &found.errors),
+        ("What a broker needs in its server.properties", &found.required),
         ("What a start changes", &found.changes),
         ("Warning: a takeover of Kafka 3 is also an upgrade to Kafka 4.4", &found.upgrade),
         ("Warning: a start would truncate records. Copy these directories first", &found.truncations),
@@ -112,18 +120,23 @@ fn scan(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
     let examined = shards::examine::examine(config.clone(), first.cluster_id, held, &disk, now);
     found.errors.extend(examined.errors);
     found.changes.extend(examined.messages);
-    dynamic_configs(&config, &examined.image, found);
+    let layers = dynamic_configs(&config, &examined.image, found);
+    let mut names = examined.image.topics_from("").map(|topic| &topic.name);
+    if let Some(name) = names.find(|name| log_config(name, &examined.image, &layers).tiering.is_some()) {
+        found.required.push(format!("{TIERED_STORAGE_KEY}=true, because the topic {name} is tiered"));
+    }
     if examined.image != Image::empty() {
         found.upgrade = migrate::takeover_notice(examined.image.features.metadata_version);
     }
     for (dir, log_dir) in dirs.iter().zip(&partitions) {
-        changes(dir, log_dir, &examined.image, found);
+        changes(dir, log_dir, &examined.image, &layers, found);
     }
     missing(&examined.image, first.node_id, &partitions, found);
     Ok(())
 }
 
-fn dynamic_configs(config: &StaticConfig, image: &Image, found: &mut Findings) {
+/// Reports the dynamic configs that a start cannot honour, and applies the others.
+fn dynamic_configs(config: &StaticConfig, image: &Image, found: &mut Findings) -> Layers {
     let (none, id) = (Props::new(), config.node.id);
     let cluster = image.cluster_config().unwrap_or(&none);
     let layers = Dynamic { cluster, broker: image.broker_config(BrokerId(id)).unwrap_or(&none) };
@@ -133,6 +146,23 @@ fn dynamic_configs(config: &StaticConfig, image: &Image, found: &mut Findings) {
     for it in all.iter().filter(|it| it.verdict == Verdict::Warn && it.key != "listeners") {
         found.changes.push(format!("dynamic config {} is ignored: {}", it.key.escape_debug(), it.why));
     }
+    Layers::resolve(config, layers.cluster, layers.broker)
+}
+
+/// The settings of a topic that decide which records its logs keep at a start.
+fn log_config(topic: &str, image: &Image, layers: &Layers) -> LogConfig {
+    let config = TopicConfig::effective(layers, topic, image.topic_config(topic).unwrap_or(&Props::new()));
+    let is_internal = topics::is_internal(topic) || topic == topics::REMOTE_LOG_METADATA_TOPIC;
+    // Opening a log neither copies nor expires segments.
+    let tiering = Tiering { is_copying: false, local_retention_ms: -1, local_retention_bytes: -1 };
+    LogConfig {
+        flush_messages: config.flush_messages,
+        delete: config.is_deleted(),
+        has_gaps: config.is_compacted(),
+        has_live_start: config.is_compacted() || is_internal,
+        tiering: (config.remote_storage_enable && !is_internal).then_some(tiering),
+        ..LogConfig::default()
+    }
 }
 
 /// The settings that the directories imply.
@@ -140,6 +170,7 @@ fn config(dirs: &[PathBuf], found: &[LogDir], node_id: i32) -> Result<StaticConf
     let metadata = dirs.iter().find(|dir| dir.join(METADATA_DIR).is_dir()).unwrap_or(&dirs[0]);
     let log = metadata.join(METADATA_DIR);
     let state = std::fs::read_to_string(log.join("quorum-state")).unwrap_or_default();
+    let mut is_controller = true;
     let quorum = if state.contains("\"data_version\":1") || has_voters(&log) {
         ("controller.quorum.bootstrap.servers", "localhost:9093".to_owned())
     } else {
@@ -147,8 +178,10 @@ fn config(dirs: &[PathBuf], found: &[LogDir], node_id: i32) -> Result<StaticConf
         // lists them too.
         let voters = state.split("\"voterId\":").skip(1).filter_map(|rest| rest.split(['}', ',']).next());
         let mut voters: Vec<String> = voters.map(|id| format!("{}@localhost:9093", id.trim())).collect();
+        let own = format!("{node_id}@localhost:9093");
+        is_controller = voters.is_empty() || voters.contains(&own);
         if voters.is_empty() {
-            voters.push(format!("{node_id}@localhost:9093"));
+            voters.push(own);
         }
         ("controller.quorum.voters", voters.join(","))
     };
@@ -161,13 +194,19 @@ fn config(dirs: &[PathBuf], found: &[LogDir], node_id: i32) -> Result<StaticConf
         log_dirs.push(metadata.display().to_string());
     }
     log_dirs.iter().try_for_each(|dir| settings::check_list_item(Path::new(dir)))?;
+    let (roles, listeners) = match is_controller {
+        true => ("broker,controller", "PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093"),
+        false => ("broker", "PLAINTEXT://localhost:9092"),
+    };
     let props: Props = [
         ("node.id", node_id.to_string()),
-        ("process.roles", "broker,controller".to_owned()),
-        ("listeners", "PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093".to_owned()),
+        ("process.roles", roles.to_owned()),
+        ("listeners", listeners.to_owned()),
         ("controller.listener.names", "CONTROLLER".to_owned()),
         ("log.dirs", log_dirs.join(",")),
         ("metadata.log.dir", metadata.display().to_string()),
+        // The report names this setting if a topic needs it.
+        (TIERED_STORAGE_KEY, "true".to_owned()),
         quorum,
     ]
     .into_iter()
@@ -201,7 +240,7 @@ fn missing(image: &Image, node_id: i32, dirs: &[LogDir], found: &mut Findings) {
 }
 
 /// Reports the changes that a start would make to a directory's logs.
-fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
+fn changes(dir: &Path, found: &LogDir, image: &Image, layers: &Layers, out: &mut Findings) {
     let mut add_line = |partition: &PartitionDir, what: String| {
         let name = partition.path.file_name().unwrap_or_default().to_string_lossy();
         out.changes.push(format!("{name}: {what}"));
@@ -234,19 +273,22 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
             );
             continue;
         }
+        let mut config = log_config(&name.topic, image, layers);
+        config.has_gaps |= of(&found.cleaner, name).is_some();
+        let assignment = topic.and_then(|topic| topic.partitions.get(&name.partition));
         let rules = OpenRules {
-            config: LogConfig { has_gaps: may_have_gaps(name, found, image), ..LogConfig::default() },
+            config,
             now: os::wall_clock(),
             clean: found.clean_shutdown.is_some(),
             recovery_point: of(&found.recovery_points, name).unwrap_or(Offset::ZERO),
             log_start: of(&found.log_starts, name),
             holes_above_recovery_point: true,
-            is_replicated: false,
+            is_replicated: assignment.is_some_and(|it| it.replicas.len() > 1),
         };
         let disk = Overlay::default();
         match open_log(&disk, &partition.path, &rules) {
             Ok((loaded, report)) => {
-                let torn_from = torn_from(dir, name, found, image);
+                let torn_from = torn_from(dir, name, found, &rules.config);
                 out.truncations.extend(truncations(partition, &loaded, &report, torn_from));
                 let ends = disk.changes();
                 let is_leftover = |(path, change): &&(PathBuf, Change)| {
@@ -256,20 +298,10 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
                             .any(|ending| path.to_string_lossy().ends_with(ending))
                 };
                 leftovers += ends.iter().filter(is_leftover).count();
-                for hole in &loaded.holes {
-                    add_line(
-                        partition,
-                        format!(
-                            "offsets {} to {} cannot be read; the others are served",
-                            hole.from,
-                            hole.end.0 - 1
-                        ),
-                    );
-                }
-                let harmless = OpenReport { recovered: Vec::new(), producers_from: None, ..report.clone() };
-                match harmless == OpenReport::default() {
-                    true => whole += 1,
-                    false => add_line(partition, harmless.to_string()),
+                let lines = log_changes(loaded, report, &rules);
+                whole += usize::from(lines.is_empty());
+                for line in lines {
+                    add_line(partition, line);
                 }
             }
             Err(error) => out.errors.push(format!("{}: {error}", partition.path.display())),
@@ -288,6 +320,37 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
             dir.display()
         ));
     }
+}
+
+/// The holes and repairs of an opened log; empty if it is healthy.
+fn log_changes(loaded: Loaded, report: OpenReport, rules: &OpenRules) -> Vec<String> {
+    let mut report = OpenReport { recovered: Vec::new(), producers_from: None, ..report };
+    let log = Log::new(loaded, rules.config.clone(), Now { mono: Mono(1), wall: rules.now }, Rng::new(1));
+    let removed_end = log.removed_end();
+    let mut lines = Vec::new();
+    // The broker decides about these offsets once the log is open.
+    if let Some(end) = removed_end {
+        let from = report.removed_start.take().map_or(log.local_start(), |(from, _)| from);
+        let gone = format!("the oldest segments are gone, offsets {from} to {}", end.0 - 1);
+        if rules.config.tiering.is_some() {
+            lines.push(gone + "; remote storage serves those that were copied");
+        } else if rules.is_replicated {
+            lines.push(gone + "; the log starts later unless they are fetched from another replica");
+        } else {
+            report.removed_start = Some((from, end));
+        }
+    }
+    for hole in log.holes().iter().filter(|hole| Some(hole.end) > removed_end) {
+        lines.push(format!(
+            "offsets {} to {} cannot be read; the others are served",
+            hole.from,
+            hole.end.0 - 1
+        ));
+    }
+    if report != OpenReport::default() {
+        lines.push(report.to_string());
+    }
+    lines
 }
 
 /// One line for each range of a log that opening it has removed. `torn_from` is the result of [`torn_from`].
@@ -345,14 +408,13 @@ fn metadata_truncations(partition: &PartitionDir) -> Vec<String> {
 
 /// The offset from which a start after a reboot treats a hole as a torn write, and truncates there. Kafka
 /// leaves no boot id in `.lock`, and so no evidence of a reboot.
-fn torn_from(dir: &Path, name: &DirName, found: &LogDir, image: &Image) -> Option<Offset> {
+fn torn_from(dir: &Path, name: &DirName, found: &LogDir, config: &LogConfig) -> Option<Offset> {
     let has_boot_id = dir.join(names::LOCK).metadata().is_ok_and(|lock| lock.len() > 0);
     if !has_boot_id || found.clean_shutdown.is_some() || found.lacks_recovery_points {
         return None;
     }
     let recovery_point = of(&found.recovery_points, name).unwrap_or_default();
-    let flush_messages = image.topic_config(&name.topic).and_then(|config| config.get("flush.messages"));
-    if flush_messages.is_none_or(|it| it.trim() != "1") {
+    if config.flush_messages != 1 {
         return Some(recovery_point);
     }
     let committed = of(&found.high_watermarks, name).unwrap_or_default();

@@ -13,6 +13,7 @@ mod full_disk;
 mod group_crash;
 mod groups;
 mod idempotent_retries;
+mod inspect_takeover;
 mod large_groups;
 mod listeners;
 mod log_dirs;
