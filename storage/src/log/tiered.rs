@@ -15,7 +15,7 @@ use crate::epochs::EpochStart;
 use crate::file::FileRef;
 use crate::producers::BatchMetadata;
 use crate::remote::{RemoteLog, RemoteSegment};
-use crate::segment::{SegmentId, Stage};
+use crate::segment::{SegmentId, Stage, Tip};
 use crate::store::IndexSource;
 use crate::txn_index::AbortedTxn;
 
@@ -82,8 +82,14 @@ impl Log {
         if is_busy || end > self.last_stable_offset() {
             return None;
         }
-        // An empty segment may stand in for removed ones that were copied, and the later copy wins.
-        let first = if self.segments[at].written.size == 0 { base.max(from) } else { base };
+        // A segment also spans the removed ones after it. Some may have been copied, and the later copy wins.
+        // So if no batch is left from `from` on, the copy is empty and begins there.
+        let size = self.segments[at].written.size;
+        let is_lost_tail = |hole: &Hole| hole.segment == base && hole.position >= size && hole.from <= from;
+        let (first, copied) = match size == 0 || self.holes.iter().any(is_lost_tail) {
+            true => (base.max(from), Tip::empty(base)),
+            false => (base, self.segments[at].written),
+        };
         let mut epochs = self.epochs.clone();
         epochs.truncate_from_end(end);
         let leader_epochs = epochs.encode().into();
@@ -104,7 +110,7 @@ impl Log {
         Some(ClosedSegment {
             base: first,
             end,
-            size_bytes: segment.written.size,
+            size_bytes: copied.size,
             max_timestamp: segment.largest_timestamp(),
             bytes_after,
             epochs: epochs.entries().to_vec(),
@@ -113,8 +119,8 @@ impl Log {
             holes,
             dir: self.dir.clone(),
             log: segment.log.clone(),
-            offset_index: index(segment.index_file(), segment.written.index_entries * 8),
-            time_index: index(segment.timeindex_file(), segment.written.time_entries * 12),
+            offset_index: index(segment.index_file(), copied.index_entries * 8),
+            time_index: index(segment.timeindex_file(), copied.time_entries * 12),
             leader_epochs,
             txn_index,
             producers_max: self.config.producers_max,

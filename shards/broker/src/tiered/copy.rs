@@ -180,17 +180,18 @@ impl Copier {
         let closed =
             partition.log.closed_segment(from).filter(|closed| is_due(partition, closed, turn.now.wall));
         let Some(closed) = closed else { return Step::Idle };
-        if partition.assignment.replica_count > 1 {
-            let holes = partition.hole_bounds(&closed);
-            let is_irreparable =
-                self.irreparable.as_ref().is_some_and(|it| it.0 == closed.file && it.1 == holes);
-            if !holes.is_empty() && !is_irreparable {
-                return self.on_corrupt_segment(cx, epoch, closed.file, holes);
-            }
-            if self.checked != Some((epoch, closed.file)) {
-                (self.state, self.epoch) = (State::Checking(closed.file), epoch);
-                return Step::Check(SegmentCheck::new(&closed));
-            }
+        let is_replicated = partition.assignment.replica_count > 1;
+        let holes = partition.hole_bounds(&closed);
+        let is_irreparable = self.irreparable.as_ref().is_some_and(|it| it.0 == closed.file && it.1 == holes);
+        if !holes.is_empty() && !is_irreparable {
+            return match is_replicated {
+                true => self.on_corrupt_segment(cx, epoch, closed.file, holes),
+                false => self.compare(cx, closed.file, holes, Vec::new()),
+            };
+        }
+        if is_replicated && self.checked != Some((epoch, closed.file)) {
+            (self.state, self.epoch) = (State::Checking(closed.file), epoch);
+            return Step::Check(SegmentCheck::new(&closed));
         }
         let segment = RemoteSegment::new(
             segment_id(turn.node),

@@ -597,18 +597,39 @@ fn removed_segments_move_the_log_start_only_if_remote_storage_lacks_them() {
     }
 }
 
-#[test]
-fn the_copy_of_removed_segments_hides_no_record_that_remote_storage_has() {
+/// Remote storage has the records 0 to 3 of 7. The `.log` files from `first` to 4 are removed.
+fn partly_copied_and_removed(first: i64) -> Rig {
     let mut rig = tiered(&[]);
     alter(&mut rig, &[("remote.copy.lag.ms", "1000000")]);
     produce(&mut rig, "t", 2);
     assert_eq!(remote(&rig), [0, 1, 2, 3]);
-    for base in 0..5 {
+    for base in first..5 {
         rig.disk().remove_file(&rig.path(&format!("t-0/{base:020}.log"))).unwrap();
     }
     rig.restart();
     alter(&mut rig, &[("remote.copy.lag.ms", "0")]);
     rig.pass(3 * ROUNDS_MS);
-    assert_eq!(offsets_from(&mut rig, 0), [0, 1, 2, 3, 5, 6]);
-    assert_eq!((remote(&rig), local(&rig)), (vec![0, 1, 2, 3, 4, 5], vec![5, 6]));
+    rig
+}
+
+#[test]
+fn the_copy_of_removed_segments_hides_no_record_that_remote_storage_has() {
+    for (first, left) in [(0, vec![5, 6]), (2, vec![0, 1, 5, 6]), (4, vec![0, 1, 2, 3, 5, 6])] {
+        let mut rig = partly_copied_and_removed(first);
+        assert_eq!(offsets_from(&mut rig, 0), [0, 1, 2, 3, 5, 6], "{first}");
+        assert_eq!((remote(&rig), local(&rig)), (vec![0, 1, 2, 3, 4, 5], left));
+        alter(&mut rig, &[("local.retention.bytes", "1")]);
+        assert_eq!((offsets_from(&mut rig, 0), local(&rig)), (vec![0, 1, 2, 3, 5, 6], vec![6]));
+    }
+}
+
+#[test]
+fn removed_records_that_were_never_copied_are_logged_as_lost() {
+    let rig = partly_copied_and_removed(0);
+    let messages = [
+        "the oldest segment files were removed or emptied; remote storage has the records",
+        "the oldest segment files were removed or emptied; consumers skip",
+        "a segment is corrupt on every replica",
+    ];
+    assert_eq!(messages.map(|it| rig.lines(it)), [0, 1, 1]);
 }

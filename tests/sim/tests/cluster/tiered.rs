@@ -2,13 +2,13 @@
 //! Kafka bugs.
 
 use broker::messages::ids::PartitionKey;
-use broker::partitions::partition::Partition;
+use broker::partitions::partition::{Partition, Role};
 use protocol::{PartitionIndex, Rng};
 use sim::disk::Crash;
 use sim::seeds;
 use sim::store::StoreFaults;
-use storage::names;
 use storage::store::StoreError;
+use storage::{Disk, names};
 
 use crate::audit::replica_on;
 use crate::clients::{KEPT, LOOSE, TRIMMED};
@@ -344,6 +344,33 @@ fn a_leader_with_a_corrupt_segment_resigns_and_another_replica_copies_it() {
     simulation.on(|cluster| cluster.audit.store.bucket().faults.outage = None);
     simulation.pass(20_000);
     assert_ne!(simulation.roles().0, leader);
+    simulation.check_all_served_and_offloaded(1_000);
+}
+
+#[test]
+fn a_leader_copies_no_empty_segment_for_removed_records_that_another_replica_has() {
+    let mut simulation = Simulation::tiered("1", false);
+    simulation.produce(20);
+    simulation.on(|cluster| cluster.audit.store.bucket().faults.outage = Some(StoreError::Unavailable));
+    simulation.produce(20);
+    let (leader, _) = simulation.roles();
+    let oldest = |it: &Partition| names::segment_path(it.log.dir(), it.log.local_start(), names::LOG);
+    let path = simulation.replica(leader, oldest);
+    let (key, end) = simulation.replica(leader, |it| (it.key, it.log.segments().nth(1).unwrap().0));
+    simulation.on(|cluster| cluster.audit.allow_rot(key, leader, end));
+    for follower in (1..4).filter(|it| *it != leader) {
+        simulation.inflict(follower, FaultKind::Stop, 40_000);
+    }
+    simulation.pass(10_000);
+    simulation.inflict(leader, FaultKind::Stop, 10_000);
+    simulation.pass(8_000);
+    simulation.on(|cluster| cluster.hosts[leader].disk.remove_file(&path).unwrap());
+    simulation.on(|cluster| cluster.audit.store.bucket().faults.outage = None);
+    simulation.pass(15_000);
+    assert!(
+        simulation.replica(leader, |it| matches!(it.role, Role::Leader(_)) && it.log.removed_end().is_some())
+    );
+    simulation.pass(60_000);
     simulation.check_all_served_and_offloaded(1_000);
 }
 

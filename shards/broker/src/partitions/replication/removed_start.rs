@@ -29,6 +29,8 @@ pub(in crate::partitions) const STARTS_LATER: &str =
     "the oldest segment files were removed or emptied; the log starts later";
 pub(in crate::partitions) const REMOVED: &str =
     "segment file was removed or truncated; fetches of these offsets fail";
+const PARTLY_COPIED: &str =
+    "the oldest segment files were removed or emptied; consumers skip the offsets that remote storage lacks";
 
 impl Partitions {
     /// Whether `offset` is in removed segments that another replica may still serve.
@@ -54,9 +56,14 @@ impl Partitions {
             let from = partition.log.local_start();
             let mut has_remote =
                 partition.log.config().tiering.is_some() && node.topic_named(METADATA_TOPIC).is_some();
+            let mut has_empty_copy = false;
             match self.tiered(node, key, effects) {
                 Ok((partition, remote)) => {
                     partition.log.delete_removed_copies(now, remote);
+                    let spans = partition.log.remote_spans(remote, from);
+                    has_empty_copy = spans
+                        .take_while(|it| it.segment.base < partition.log.local_start())
+                        .any(|it| it.segment.size_bytes == 0);
                     has_remote = partition.log.remote_span(remote, partition.log.log_start()).is_some()
                         || partition.log.log_start() < partition.log.local_start();
                 }
@@ -72,6 +79,7 @@ impl Partitions {
                 let mut fields = vec![partition.name_field(), partition.epoch_field()];
                 fields.extend([("from", from.to_string()), ("to", to.to_string())]);
                 let message = match partition.log.log_start() < to {
+                    true if has_empty_copy => PARTLY_COPIED,
                     true => {
                         "the oldest segment files were removed or emptied; remote storage has the records"
                     }
