@@ -1,6 +1,6 @@
 //! A row that is measured again with the same binary on the same machine keeps its earlier takes.
 //!
-//! Invariant: a retake cannot improve a published ratio, since the pages show the take that is best for Kafka.
+//! Invariant: no retake improves a published ratio, since the pages show the take that is best for Kafka.
 
 use serde_json::Value;
 
