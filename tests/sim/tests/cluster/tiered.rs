@@ -427,6 +427,8 @@ fn objects_left_by_deletion(stopped: &[usize]) -> usize {
         assert!(stopped.iter().all(is_down), "a broker is back before the deletion");
     }
     simulation.settle();
+    // The deletion backs off while `__remote_log_metadata` is below `min.insync.replicas`.
+    simulation.pass(30_000);
     simulation.settle_tiers();
     let count = objects_count(&simulation);
     simulation.end();
