@@ -339,7 +339,7 @@ fn open(
 
     let (mut epochs, mut epochs_written) = match epochs {
         Some(mut epochs) => {
-            if options.is_replicated && !options.clean {
+            if !options.clean && !files.is_metadata_log() {
                 restore_first_epochs(disk, &segments, dir, local_start, &mut epochs)?;
             }
             (epochs, true)

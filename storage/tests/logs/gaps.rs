@@ -214,3 +214,17 @@ fn the_copy_of_an_emptied_segment_lists_no_abort_before_its_first_offset() {
         assert_eq!((closed.base, closed.is_txn_index_empty), (from, is_empty));
     }
 }
+
+/// Retention had truncated the epochs when the broker crashed, but had not renamed the segment yet.
+#[test]
+fn a_segment_that_outlives_its_retention_gets_its_leader_epoch_back() {
+    for is_replicated in [true, false] {
+        let disk = replica(&[(3, &[])]);
+        let mut batch = batches(&[2]);
+        batch[12..16].copy_from_slice(&1_i32.to_be_bytes());
+        disk.write_atomic(&path(2, names::LOG), &batch).unwrap();
+        disk.write_atomic(&Path::new(DIR).join(names::LEADER_EPOCHS), b"0\n1\n4 3\n").unwrap();
+        let (log, _) = open(&disk, false, is_replicated);
+        assert_eq!(log.epochs().encode(), b"0\n1\n1 2\n", "is_replicated: {is_replicated}");
+    }
+}
