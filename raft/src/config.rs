@@ -33,6 +33,9 @@ pub const UPDATE_VOTER_PERIOD_MS: i64 = 3000;
 pub const EPOCH_STEP_MAX: i32 = 1000;
 /// Followers that have lost the leader stagger their elections by this interval to avoid a split vote.
 pub const SUCCESSION_STEP_MS: i64 = 75;
+/// That interval with [`RaftConfig::leader_silence_ms`]. Each follower counts the silence from its own Fetch,
+/// so they notice it up to one wait time apart. The rest is for the first one's election.
+pub const FAST_SUCCESSION_STEP_MS: i64 = FAST_FETCH_WAIT_MS as i64 + 25;
 
 /// The settings of one node's quorum log. Times are in milliseconds.
 #[derive(Clone, Debug)]

@@ -12,7 +12,8 @@ use protocol::{BrokerId, LeaderEpoch, Mono, Now, Offset};
 
 use crate::bugs;
 use crate::config::{
-    ELECTION_ALLOWANCE_MS, FAST_FETCH_WAIT_MS, FETCH_WAIT_MS_MAX, SUCCESSION_STEP_MS, UPDATE_VOTER_PERIOD_MS,
+    ELECTION_ALLOWANCE_MS, FAST_FETCH_WAIT_MS, FAST_SUCCESSION_STEP_MS, FETCH_WAIT_MS_MAX,
+    SUCCESSION_STEP_MS, UPDATE_VOTER_PERIOD_MS,
 };
 use crate::control::{self, Control};
 use crate::event::{Fault, Peer, RaftEffect, RaftEffects};
@@ -90,7 +91,8 @@ impl Raft {
     fn staggered_election_time(&self, now: Now) -> Mono {
         let is_before = |id: &BrokerId| Some(*id) != self.election.leader && *id < self.config.node_id;
         let before = self.other_voters().into_iter().filter(is_before).count() as i64;
-        now.mono.after_ms((before + 1) * SUCCESSION_STEP_MS)
+        let step_ms = self.config.leader_silence_ms.map_or(SUCCESSION_STEP_MS, |_| FAST_SUCCESSION_STEP_MS);
+        now.mono.after_ms(SUCCESSION_STEP_MS + before * step_ms)
     }
 
     /// Fetches from the leader or, while the leader is unresponsive, from any peer that may know a newer one.

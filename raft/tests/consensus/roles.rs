@@ -728,3 +728,26 @@ fn elections_are_staggered_after_a_fetch_timeout() {
         "#]],
     );
 }
+
+/// Voter 1 may have sent its last Fetch 100 ms later, and then starts its election after 100 + 550 + 75 ms.
+#[test]
+fn with_fast_failover_elections_are_staggered_by_more_than_a_fetch_waits() {
+    check(
+        "start voters=3 me=3 epoch=2 leader=2 silence=550
+         fetched from=2 epoch=2 hw=0
+         tick 749
+         tick 1",
+        &expect![[r#"
+            > start voters=3 me=3 epoch=2 leader=2 silence=550
+              write quorum-state: epoch 2 leader 2 voted none
+              send 2 fetch epoch 2 at 0:0 hw -1
+              leader of epoch 2: 2
+            > fetched from=2 epoch=2 hw=0
+              send 2 fetch epoch 2 at 0:0 hw 0
+            > tick 749
+            > tick 1
+              send 1 pre-vote epoch 2 last 0:0
+              send 2 pre-vote epoch 2 last 0:0
+        "#]],
+    );
+}

@@ -193,6 +193,7 @@ fn start(words: &Words<'_>, now: Now, fx: &mut RaftEffects) -> Raft {
     let mut config = RaftConfig::controller(BrokerId(me), replica(me).directory, "c");
     config = config.listening_on(&format!("n{me}"), 9093);
     config.controller = me <= voters.len() as i32;
+    config.leader_silence_ms = words.number("silence");
     if !words.has("dynamic") {
         config = config.with_static_voters(&voters);
     }
