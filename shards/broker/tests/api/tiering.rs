@@ -597,14 +597,18 @@ fn removed_segments_move_the_log_start_only_if_remote_storage_lacks_them() {
     }
 }
 
-/// Remote storage has the records 0 to 3 of 7. The `.log` files from `first` to 4 are removed.
-fn partly_copied_and_removed(first: i64) -> Rig {
+/// Remote storage has the records 0 to 3 of 7. The `.log` files from `first` to 4 are removed, and the one
+/// before them may be corrupt.
+fn partly_copied_and_removed(first: i64, is_corrupt: bool) -> Rig {
     let mut rig = tiered(&[]);
     alter(&mut rig, &[("remote.copy.lag.ms", "1000000")]);
     produce(&mut rig, "t", 2);
     assert_eq!(remote(&rig), [0, 1, 2, 3]);
     for base in first..5 {
         rig.disk().remove_file(&rig.path(&format!("t-0/{base:020}.log"))).unwrap();
+    }
+    if is_corrupt {
+        rig.write(&format!("t-0/{:020}.log", first - 1), &[7; 70]);
     }
     rig.restart();
     alter(&mut rig, &[("remote.copy.lag.ms", "0")]);
@@ -615,7 +619,7 @@ fn partly_copied_and_removed(first: i64) -> Rig {
 #[test]
 fn the_copy_of_removed_segments_hides_no_record_that_remote_storage_has() {
     for (first, left) in [(0, vec![5, 6]), (2, vec![0, 1, 5, 6]), (4, vec![0, 1, 2, 3, 5, 6])] {
-        let mut rig = partly_copied_and_removed(first);
+        let mut rig = partly_copied_and_removed(first, false);
         assert_eq!(offsets_from(&mut rig, 0), [0, 1, 2, 3, 5, 6], "{first}");
         assert_eq!((remote(&rig), local(&rig)), (vec![0, 1, 2, 3, 4, 5], left));
         alter(&mut rig, &[("local.retention.bytes", "1")]);
@@ -624,8 +628,15 @@ fn the_copy_of_removed_segments_hides_no_record_that_remote_storage_has() {
 }
 
 #[test]
+fn a_corrupt_segment_before_removed_ones_hides_no_record_that_remote_storage_has() {
+    let mut rig = partly_copied_and_removed(2, true);
+    alter(&mut rig, &[("local.retention.bytes", "1")]);
+    assert_eq!(offsets_from(&mut rig, 0), [0, 1, 2, 3, 5, 6]);
+}
+
+#[test]
 fn removed_records_that_were_never_copied_are_logged_as_lost() {
-    let rig = partly_copied_and_removed(0);
+    let rig = partly_copied_and_removed(0, false);
     let messages = [
         "the oldest segment files were removed or emptied; remote storage has the records",
         "the oldest segment files were removed or emptied; consumers skip",
