@@ -14,7 +14,9 @@ pub const FETCH_WAIT_MS_MAX: i32 = 500;
 /// The wait time of a Fetch with [`RaftConfig::leader_silence_ms`].
 pub const FAST_FETCH_WAIT_MS: i32 = 100;
 /// The time that an observer allows for an election before it looks for a silent leader's successor.
-pub const ELECTION_ALLOWANCE_MS: i64 = 300;
+/// The second voter may have noticed the silence one wait time later, and then needs 50 ms to win.
+pub const ELECTION_ALLOWANCE_MS: i64 =
+    FAST_FETCH_WAIT_MS as i64 + SUCCESSION_STEP_MS + FAST_SUCCESSION_STEP_MS + 50;
 /// The maximum size of a VotersRecord. Every DescribeQuorum response and every snapshot repeats its content.
 pub const VOTERS_BYTES_MAX: usize = 64 << 10;
 /// The check-quorum timeout as a percentage of the fetch timeout. The leader resigns if no majority fetches
