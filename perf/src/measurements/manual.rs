@@ -212,7 +212,7 @@ fn readme(headline: &Results, reports: &BTreeMap<&str, Value>) -> String {
     let busy = busy_percent.filter(|percent| *percent >= BUSY_PERCENT_MIN).map(|percent| {
         format!(
             "Under load Kafka had next to no CPU to spare, which lengthens its latency: \
-             the machine was {percent:.0} % busy even in the first row.\n"
+             with Kafka, the machine was {percent:.0} % busy even in the first row.\n"
         )
     });
     format!(

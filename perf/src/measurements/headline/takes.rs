@@ -1,6 +1,6 @@
 //! A row that is measured again with the same binary on the same machine keeps its earlier takes.
 //!
-//! Invariant: no retake improves a published ratio, since the pages show the take that is best for Kafka.
+//! The pages show the take that is best for Kafka. `perf headline` without `--only` starts a new result.
 
 use serde_json::Value;
 
