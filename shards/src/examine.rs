@@ -9,6 +9,7 @@ use std::sync::Arc;
 use broker::Quorum;
 use broker::messages::log::LogLine;
 use broker::node::identity::{self, Origin};
+pub use broker::partitions::config::topic_log_config;
 use broker::quorum::offline;
 use metadata::config::static_config::StaticConfig;
 use metadata::image::Image;

@@ -17,11 +17,9 @@ use metadata::config::static_config::{Notices, StaticConfig};
 use metadata::config::topic::TopicConfig;
 use metadata::config::unsupported::{self, Verdict};
 use metadata::image::Image;
-use metadata::topics;
 use protocol::{BrokerId, Mono, Now, Offset, Rng, Uuid};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
-use storage::config::Tiering;
 use storage::jobs::dir::{LockedDir, LogDir, PartitionDir, open_log_dir};
 use storage::jobs::disk::StdDisk;
 use storage::jobs::open::{OpenReport, OpenRules, open_log};
@@ -149,20 +147,10 @@ fn dynamic_configs(config: &StaticConfig, image: &Image, found: &mut Findings) -
     Layers::resolve(config, layers.cluster, layers.broker)
 }
 
-/// The settings of a topic that decide which records its logs keep at a start.
 fn log_config(topic: &str, image: &Image, layers: &Layers) -> LogConfig {
     let config = TopicConfig::effective(layers, topic, image.topic_config(topic).unwrap_or(&Props::new()));
-    let is_internal = topics::is_internal(topic) || topic == topics::REMOTE_LOG_METADATA_TOPIC;
-    // Opening a log neither copies nor expires segments.
-    let tiering = Tiering { is_copying: false, local_retention_ms: -1, local_retention_bytes: -1 };
-    LogConfig {
-        flush_messages: config.flush_messages,
-        delete: config.is_deleted(),
-        has_gaps: config.is_compacted(),
-        has_live_start: config.is_compacted() || is_internal,
-        tiering: (config.remote_storage_enable && !is_internal).then_some(tiering),
-        ..LogConfig::default()
-    }
+    // Opening a log copies no segment.
+    shards::examine::topic_log_config(topic, &config, false)
 }
 
 /// The settings that the directories imply.

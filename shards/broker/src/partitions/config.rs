@@ -1,5 +1,6 @@
 //! Derives a log's config from its topic's configs.
 
+use metadata::config::topic::TopicConfig;
 use storage::LogConfig;
 use storage::config::Tiering;
 use storage::remote::records::METADATA_TOPIC;
@@ -8,12 +9,21 @@ use super::remote;
 use crate::node::{Node, TopicEntry};
 
 pub(super) fn log_config(topic: &TopicEntry, node: &Node) -> LogConfig {
-    let config = &topic.config;
-    let is_internal = metadata::topics::is_internal(&topic.name) || &*topic.name == METADATA_TOPIC;
+    LogConfig {
+        producers_max: node.identity.producers_max,
+        producer_expiration_ms: i64::from(node.layers.settings.read::<i32>("producer.id.expiration.ms")),
+        ..topic_log_config(&topic.name, &topic.config, node.identity.config.remote_log.is_some())
+    }
+}
+
+/// The part of a log's config that needs no running node.
+#[must_use]
+pub fn topic_log_config(name: &str, config: &TopicConfig, has_remote_store: bool) -> LogConfig {
+    let is_internal = metadata::topics::is_internal(name) || name == METADATA_TOPIC;
     let is_tiered = config.remote_storage_enable && !is_internal;
     let or_total = |local, total| if local == -2 { total } else { local };
     let tiering = is_tiered.then(|| Tiering {
-        is_copying: !config.remote_log_copy_disable && node.identity.config.remote_log.is_some(),
+        is_copying: !config.remote_log_copy_disable && has_remote_store,
         local_retention_ms: or_total(config.local_retention_ms, config.retention_ms),
         local_retention_bytes: or_total(config.local_retention_bytes, config.retention_bytes),
     });
@@ -33,9 +43,7 @@ pub(super) fn log_config(topic: &TopicEntry, node: &Node) -> LogConfig {
         has_live_start: config.is_compacted() || is_internal,
         file_delete_delay_ms: config.file_delete_delay_ms,
         preallocate: config.preallocate,
-        reserve_bytes: if &*topic.name == METADATA_TOPIC { remote::METADATA_RESERVE_BYTES } else { 0 },
-        producers_max: node.identity.producers_max,
-        producer_expiration_ms: i64::from(node.layers.settings.read::<i32>("producer.id.expiration.ms")),
+        reserve_bytes: if name == METADATA_TOPIC { remote::METADATA_RESERVE_BYTES } else { 0 },
         tiering,
         ..LogConfig::default()
     }

@@ -11,7 +11,7 @@
 
 mod assignment;
 mod check;
-mod config;
+pub mod config;
 mod events;
 pub mod lifecycle;
 pub mod maintenance;
