@@ -85,9 +85,10 @@ impl Log {
         // A segment also spans the removed ones after it. Some may have been copied, and the later copy wins.
         // So if no batch is left from `from` on, the copy is empty and begins there.
         let size = self.segments[at].written.size;
-        let is_lost_tail = |hole: &Hole| {
-            from > base && hole.segment == base && hole.position_end >= size && hole.from <= from
-        };
+        // A file that was removed while the log was open may still be put back.
+        let may_skip = from > base && self.segments[at].removed_end <= base;
+        let is_lost_tail =
+            |hole: &Hole| may_skip && hole.segment == base && hole.position_end >= size && hole.from <= from;
         let (first, copied) = match size == 0 || self.holes.iter().any(is_lost_tail) {
             true => (base.max(from), Tip::empty(base)),
             false => (base, self.segments[at].written),

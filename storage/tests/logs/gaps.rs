@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::support::mem::MemDisk;
 use protocol::{Offset, ProducerId};
 use storage::jobs::open::{OpenReport, OpenRules, open_log};
-use storage::log::{Log, ReadError};
+use storage::log::{Hole, Log, ReadError};
 use storage::txn_index::AbortedTxn;
 use storage::{Disk, LogConfig, names};
 
@@ -227,4 +227,17 @@ fn a_segment_that_outlives_its_retention_gets_its_leader_epoch_back() {
         let (log, _) = open(&disk, false, is_replicated);
         assert_eq!(log.epochs().encode(), b"0\n1\n1 2\n", "is_replicated: {is_replicated}");
     }
+}
+
+#[test]
+fn a_partly_copied_segment_that_is_removed_from_an_open_log_gets_no_empty_copy() {
+    let disk = replica(&[(0, &[0, 1, 2]), (3, &[3])]);
+    disk.write_atomic(&Path::new(DIR).join(names::LEADER_EPOCHS), b"0\n1\n0 0\n").unwrap();
+    let (mut log, _) = open(&disk, false, false);
+    log.on_high_watermark(Offset(4));
+    let size = batches(&[0, 1, 2]).len() as u32;
+    let hole = Hole { from: Offset(0), end: Offset(3), segment: Offset(0), position: 0, position_end: size };
+    log.mark_hole(hole);
+    log.mark_removed(hole);
+    assert_eq!(log.closed_segment(Offset(1)).unwrap().size_bytes, size);
 }
