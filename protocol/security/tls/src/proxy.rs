@@ -262,9 +262,10 @@ impl Target {
         inner.and_then(|inner| middle.split('*').try_fold(inner, skip)).is_some()
     }
 
-    /// Whether the host is below a domain such as `.svc` or `example.com`.
+    /// Whether the host is a domain such as `.svc` or `example.com`, or is below it.
     fn is_in_domain(&self, domain: &str) -> bool {
-        !domain.is_empty() && self.matches(&format!("*.{}", domain.trim_start_matches('.')))
+        let domain = domain.trim_start_matches('.');
+        !domain.is_empty() && (self.matches(domain) || self.matches(&format!("*.{domain}")))
     }
 
     /// Whether the host is an address in a network such as `10.96.0.0/12`.
@@ -341,6 +342,7 @@ mod tests {
             (Aws, &format!("{VARIABLES};no_proxy=b,s3.*.com"), "https://s3.eu.com", ""),
             (Aws, &format!("{VARIABLES};NO_PROXY=a, .svc"), "https://minio.svc", ""),
             (Aws, &format!("{VARIABLES};NO_PROXY=minio"), "https://bucket.minio", ""),
+            (Aws, &format!("{VARIABLES};NO_PROXY=.s3.corp"), "https://s3.corp", ""),
             (Aws, &format!("{VARIABLES};NO_PROXY=10.0.0.0/8"), "https://10.1.2.3", ""),
             (Aws, &format!("{VARIABLES};NO_PROXY=aws.com"), "https://s3.amazonaws.com", "vp:4"),
             (Aws, VARIABLES, "https://a.", "vp:4"),
