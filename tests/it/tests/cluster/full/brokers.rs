@@ -3,13 +3,14 @@
 use client::{Connection, Error, Security};
 use it::cluster::Cluster;
 use protocol::client::consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, TopicPartitions};
+use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
 use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::client::init_producer_id::InitProducerIdRequest;
 use protocol::client::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use protocol::records::BatchBuilder;
-use protocol::{Offset, ProducerEpoch, ProducerId, Timestamp};
+use protocol::{ErrorCode, Offset, ProducerEpoch, ProducerId, Timestamp, Uuid};
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
@@ -120,6 +121,19 @@ pub fn commit(connection: &mut Connection, group: &str, member: (&str, i32), top
     };
     let response = connection.call(&request, 9).expect("a response to OffsetCommit");
     assert_eq!(response.topics[0].partitions[0].error_code, 0, "OffsetCommit of {group}");
+}
+
+/// Creates a topic, and returns its id. After a change of controller, a retry can find that it exists.
+pub fn ensure_topic(connection: &mut Connection, topic: CreatableTopic<'_>) -> Uuid {
+    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 60_000, validate_only: false };
+    retry("CreateTopics", || {
+        let created = connection.call_highest(&request)?.topics.remove(0);
+        if created.error_code != ErrorCode::TopicAlreadyExists.code() {
+            return check(created.error_code).map(|()| created.topic_id);
+        }
+        let found = &connection.metadata(Some(&[&request.topics[0].name]))?.topics[0];
+        check(found.error_code).map(|()| found.topic_id)
+    })
 }
 
 /// A batch of one record.

@@ -1,9 +1,9 @@
 //! The requests whose instructions are counted. Node 1 leads every topic, and so is every coordinator.
 
-use crate::full::brokers::{Brokers, GROUP, check, retry, wait_for};
+use crate::full::brokers::{Brokers, GROUP, check, ensure_topic, retry, wait_for};
 use client::Connection;
 use it::cluster::Cluster;
-use protocol::client::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest};
+use protocol::client::create_topics::{CreatableReplicaAssignment, CreatableTopic};
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::client::share_fetch::{self, AcknowledgementBatch, ShareFetchRequest};
@@ -182,11 +182,7 @@ fn create_empty(
         assignments: (0..count).map(assign).collect(),
         configs: Vec::new(),
     };
-    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 60_000, validate_only: false };
-    let id = retry("CreateTopics", || {
-        let created = &leader.call_highest(&request)?.topics[0];
-        check(created.error_code).map(|()| created.topic_id)
-    });
+    let id = ensure_topic(leader, topic);
     cluster.wait_for(name, "node 1 leads", |partition| partition.leader == 1);
     id
 }

@@ -2,7 +2,9 @@
 
 use super::steady::fetch_request;
 use super::{DAYS_KEPT, DAYS_OF_TIMEOUTS, login};
-use crate::full::brokers::{Brokers, GROUP, Member, TRANSACTION, batch, check, commit, retry, wait_for};
+use crate::full::brokers::{
+    Brokers, GROUP, Member, TRANSACTION, batch, check, commit, ensure_topic, retry, wait_for,
+};
 use client::{Connection, ProduceOptions};
 use it::cluster::{Cluster, security};
 use protocol::client::alter_partition_reassignments::{
@@ -10,9 +12,7 @@ use protocol::client::alter_partition_reassignments::{
 };
 use protocol::client::create_acls::{AclCreation, CreateAclsRequest};
 use protocol::client::create_delegation_token::CreateDelegationTokenRequest;
-use protocol::client::create_topics::{
-    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
-};
+use protocol::client::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};
 use protocol::client::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
 use protocol::client::delete_groups::DeleteGroupsRequest;
 use protocol::client::describe_delegation_token::DescribeDelegationTokenRequest;
@@ -195,11 +195,7 @@ pub fn create_topic(
         assignments: vec![CreatableReplicaAssignment { partition_index: 0, broker_ids: replicas.to_vec() }],
         configs: configs.collect(),
     };
-    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 60_000, validate_only: false };
-    retry("CreateTopics", || {
-        let created = &connection.call_highest(&request)?.topics[0];
-        check(created.error_code).map(|()| created.topic_id)
-    })
+    ensure_topic(connection, topic)
 }
 
 /// Writes to `WEEKLY` with idempotence, and in a transaction that aborts on every other day. Returns the
