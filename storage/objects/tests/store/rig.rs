@@ -296,7 +296,8 @@ impl Rig {
         let audit = self.store.audit(|| Ok(vec![(stored.clone(), Expected::All)])).unwrap();
         assert!(
             audit.objects_count >= 3 && audit.missing.is_empty() && audit.orphaned.is_empty(),
-            "{audit:?}"
+            "{audit:?}\n{}",
+            self.log()
         );
         for _ in 0..2 {
             assert_eq!(self.call(StoreRequest::Delete(stored.clone())), Ok(StoreResponse::Deleted));

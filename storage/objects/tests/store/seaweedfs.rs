@@ -6,6 +6,8 @@ use storage::store::{StoreError, StoreRequest};
 use crate::rig::{COMPRESSED, MIB, Rig, SECRET, Segment, encrypted, s3};
 
 const CHECKSUMS: &str = ".storage.aws.checksum.check.enabled=true\n";
+/// A starved server can complete an abandoned upload after the retried one was deleted.
+const LONG_ATTEMPTS: &str = ".storage.s3.api.call.attempt.timeout=60000\n";
 
 #[test]
 fn plain_compressed_and_encrypted_segments_round_trip_with_multipart_uploads() {
@@ -15,7 +17,7 @@ fn plain_compressed_and_encrypted_segments_round_trip_with_multipart_uploads() {
     let (small, large) = (Segment::new(0, 1000, 100), Segment::new(500, 11 * MIB, 50_000));
     for transform in [String::new(), COMPRESSED.to_owned(), encrypted() + CHECKSUMS, encrypted() + COMPRESSED]
     {
-        let rig = Rig::new(&(s3(server.port()) + &transform + ".key.prefix=cluster one/"));
+        let rig = Rig::new(&(s3(server.port()) + LONG_ATTEMPTS + &transform + ".key.prefix=cluster one/"));
         rig.round_trip(&small);
         rig.round_trip(&large);
     }
