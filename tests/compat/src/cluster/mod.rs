@@ -38,7 +38,7 @@ struct Scenario {
 }
 
 /// The default run uses only the first scenario.
-const SCENARIOS: [Scenario; 12] = [
+const SCENARIOS: [Scenario; 13] = [
     Scenario {
         name: "kills",
         title: "three nodes: one, the controller, or all of them killed",
@@ -54,6 +54,15 @@ const SCENARIOS: [Scenario; 12] = [
         voters: Voters::Static,
         is_secured: false,
         steps: takeover,
+    },
+    // No part runs it. When a takeover fails, it shows whether Kafka alone fails under the same load.
+    Scenario {
+        name: "roll-kafka",
+        title: "two clean rolls of three nodes of Kafka 4.4",
+        nodes: &[(BOTH, KAFKA); 3],
+        voters: Voters::Static,
+        is_secured: false,
+        steps: |deployment, _| (1..=3).chain(1..=3).for_each(|id| deployment.restart(id, End::Stop)),
     },
     Scenario {
         name: "broker",
