@@ -24,6 +24,7 @@ pub enum CloseReason {
     ProduceFailed(ErrorCode),
     Corrupt,
     Controller,
+    MetadataLog,
     StuckShard,
     /// A bug: the results that a request has waited for do not fit its API.
     NoResult,
@@ -40,6 +41,7 @@ impl CloseReason {
             Self::ProduceFailed(_) => "a Produce with acks=0 has failed",
             Self::Corrupt => "records were corrupt or unreadable after the response had begun",
             Self::Controller => "the controller cannot serve the forwarded request",
+            Self::MetadataLog => "the controller's metadata log is loading, or its disk is full or hung",
             Self::StuckShard => STUCK_SHARD,
             Self::NoResult => "the broker cannot build a response",
         }

@@ -60,6 +60,11 @@ fn rejected_fetch(body: &[u8], version: i16, error_code: i16) -> FetchResponse<'
 }
 
 impl Quorum {
+    /// Whether the metadata log has loaded, and its disk is neither full nor hung.
+    pub(super) fn is_log_usable(&self) -> bool {
+        !self.is_full && self.running.as_ref().is_some_and(|it| !it.is_backed_up())
+    }
+
     /// Passes a request to Raft. Returns the origin if the body cannot be decoded.
     pub(super) fn start_raft_request(
         &mut self,
@@ -69,7 +74,8 @@ impl Quorum {
         body: &[u8],
         effects: &mut Effects,
     ) -> Result<(), Origin> {
-        let Some(running) = self.running.as_mut().filter(|it| !self.is_full && !it.is_backed_up()) else {
+        let is_usable = self.is_log_usable();
+        let Some(running) = self.running.as_mut().filter(|_| is_usable) else {
             return Err(origin);
         };
         let decoded = decode_request(key, version, body);

@@ -257,7 +257,9 @@ impl Quorum {
                 let origin = Origin::Conn { request, head };
                 let what = (head.key.code(), head.version);
                 if self.request(now, origin, what, body, effects).is_err() {
-                    return Some(api::Outcome::MALFORMED);
+                    let reason =
+                        if self.is_log_usable() { CloseReason::Malformed } else { CloseReason::MetadataLog };
+                    return Some(api::Outcome::Close(reason));
                 }
                 self.drive(now, effects);
                 None

@@ -138,6 +138,19 @@ fn description() -> DescribeQuorumRequest<'static> {
 }
 
 #[test]
+fn a_valid_request_on_a_full_disk_is_not_logged_as_malformed() {
+    let mut rig = Rig::quorum(Shape::default());
+    register(&mut rig);
+    rig.fill();
+    rig.restart();
+    rig.pass(2_000);
+    let sent = rig.send(2, &description());
+    assert!(rig.is_closed(sent));
+    let line = rig.seen().lines.iter().rfind(|line| line.contains("closing the connection")).unwrap();
+    assert!(line.contains("the controller's metadata log is loading, or its disk is full or hung"), "{line}");
+}
+
+#[test]
 fn an_observer_reads_the_whole_log_in_pieces_of_any_size() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
