@@ -65,6 +65,7 @@ pub fn check(
     disk: &dyn Disk,
     check: &FileCheck,
     topic_id: Uuid,
+    is_replicated: bool,
     suspect: Option<SegmentId>,
 ) -> io::Result<Findings> {
     let listed = missing_as_none(disk.list(&check.dir))?;
@@ -95,9 +96,9 @@ pub fn check(
             }
             _ if len <= Some(0) => {
                 // Appends, syncs and the roll need a file. So does a wiped log, or the next startup would
-                // take its oldest segments for removed, and not fetch them again.
+                // take its oldest segments for removed, and not fetch them from another replica.
                 let needs_file = (len.is_none() && !segment.is_finished)
-                    || (is_wiped && segment.is_finished && findings.segments.is_empty());
+                    || (is_wiped && is_replicated && segment.is_finished && findings.segments.is_empty());
                 Some(Finding::Removed(give_up(disk, &check.dir, segment, needs_file)?))
             }
             _ if is_short || suspect == Some(segment.id) => {

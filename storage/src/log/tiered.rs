@@ -37,6 +37,8 @@ pub struct ClosedSegment {
     pub epochs: Vec<EpochStart>,
     pub is_txn_index_empty: bool,
     pub file: SegmentId,
+    /// The file was removed or emptied while the log was open, and may still be put back.
+    pub is_removed: bool,
     /// The corruption that is known already, also before the log start.
     pub(crate) holes: Vec<Hole>,
     pub(crate) dir: PathBuf,
@@ -85,10 +87,9 @@ impl Log {
         // A segment also spans the removed ones after it. Some may have been copied, and the later copy wins.
         // So if no batch is left from `from` on, the copy is empty and begins there.
         let size = self.segments[at].written.size;
-        // A file that was removed while the log was open may still be put back.
-        let may_skip = from > base && self.segments[at].removed_end <= base;
-        let is_lost_tail =
-            |hole: &Hole| may_skip && hole.segment == base && hole.position_end >= size && hole.from <= from;
+        let is_lost_tail = |hole: &Hole| {
+            from > base && hole.segment == base && hole.position_end >= size && hole.from <= from
+        };
         let (first, copied) = match size == 0 || self.holes.iter().any(is_lost_tail) {
             true => (base.max(from), Tip::empty(base)),
             false => (base, self.segments[at].written),
@@ -102,7 +103,7 @@ impl Log {
         let bytes_after = self.segments.range(at + 1..).map(|it| u64::from(it.written.size)).sum();
         let cleared = self.cleared_holes.iter().filter(|(file, _)| *file == self.segments[at].id());
         let holes = self.holes.iter().chain(cleared.map(|(_, hole)| hole));
-        let holes = holes.filter(|hole| hole.segment == base).copied().collect();
+        let holes = Vec::from_iter(holes.filter(|hole| hole.segment == base).copied());
         let segment = &mut self.segments[at];
         let aborted = segment.aborted.iter().filter(|txn| txn.last >= first);
         let txn_index: Bytes = aborted.flat_map(AbortedTxn::encode).collect();
@@ -119,6 +120,7 @@ impl Log {
             epochs: epochs.entries().to_vec(),
             is_txn_index_empty: txn_index.is_empty(),
             file: segment.id(),
+            is_removed: segment.removed_end > base && holes.iter().any(Hole::has_bytes),
             holes,
             dir: self.dir.clone(),
             log: segment.log.clone(),

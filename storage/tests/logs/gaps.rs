@@ -230,7 +230,7 @@ fn a_segment_that_outlives_its_retention_gets_its_leader_epoch_back() {
 }
 
 #[test]
-fn a_partly_copied_segment_that_is_removed_from_an_open_log_gets_no_empty_copy() {
+fn a_partly_copied_segment_that_is_removed_from_an_open_log_is_reported_as_removed() {
     let disk = replica(&[(0, &[0, 1, 2]), (3, &[3])]);
     disk.write_atomic(&Path::new(DIR).join(names::LEADER_EPOCHS), b"0\n1\n0 0\n").unwrap();
     let (mut log, _) = open(&disk, false, false);
@@ -238,6 +238,7 @@ fn a_partly_copied_segment_that_is_removed_from_an_open_log_gets_no_empty_copy()
     let size = batches(&[0, 1, 2]).len() as u32;
     let hole = Hole { from: Offset(0), end: Offset(3), segment: Offset(0), position: 0, position_end: size };
     log.mark_hole(hole);
+    assert!(!log.closed_segment(Offset(1)).unwrap().is_removed);
     log.mark_removed(hole);
-    assert_eq!(log.closed_segment(Offset(1)).unwrap().size_bytes, size);
+    assert!(log.closed_segment(Offset(1)).unwrap().is_removed);
 }

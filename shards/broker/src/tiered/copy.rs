@@ -183,6 +183,14 @@ impl Copier {
         let is_replicated = partition.assignment.replica_count > 1;
         let holes = partition.hole_bounds(&closed);
         let is_irreparable = self.irreparable.as_ref().is_some_and(|it| it.0 == closed.file && it.1 == holes);
+        // A finished copy is final, so a restored file would never be uploaded.
+        if !holes.is_empty() && closed.is_removed && (is_irreparable || !is_replicated) {
+            return Step::Failed(format!(
+                "the segment at offset {} was removed; stop the broker and restore its file, \
+                 or restart the broker to give up its records",
+                closed.file.base
+            ));
+        }
         if !holes.is_empty() && !is_irreparable {
             return match is_replicated {
                 true => self.on_corrupt_segment(cx, epoch, closed.file, holes),

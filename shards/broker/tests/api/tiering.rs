@@ -447,7 +447,7 @@ fn a_default_cleanup_policy_with_compaction_does_not_apply_to_a_tiered_topic() {
         rig.restart();
         produce(&mut rig, "t", 1);
     }
-    assert_eq!((offsets_from(&mut rig, 0), local(&rig)), (Vec::from_iter(0..8), vec![7]));
+    assert_eq!((offsets_from(&mut rig, 0), local(&rig)), (Vec::from_iter(0..8), vec![6, 7]));
 }
 
 #[test]
@@ -643,4 +643,40 @@ fn removed_records_that_were_never_copied_are_logged_as_lost() {
         "a segment is corrupt on every replica",
     ];
     assert_eq!(messages.map(|it| rig.lines(it)), [0, 1, 1]);
+}
+
+/// Only remote storage has the records 0 to 3 of 7. All `.log` files are moved away under the running broker,
+/// and then copying resumes. Returns the closed ones.
+fn wiped_before_its_copy() -> (Rig, [(String, Vec<u8>); 2]) {
+    let mut rig = tiered(&[("local.retention.bytes", "1"), ("file.delete.delay.ms", "0")]);
+    alter(&mut rig, &[("local.retention.bytes", "-2"), ("remote.copy.lag.ms", "1000000")]);
+    produce(&mut rig, "t", 2);
+    assert_eq!(local(&rig), [4, 5, 6]);
+    let name = |base: i64| format!("t-0/{base:020}.log");
+    let files = [4, 5].map(|base| (name(base), rig.read(&name(base)).unwrap()));
+    (4..7).for_each(|base| rig.disk().remove_file(&rig.path(&name(base))).unwrap());
+    rig.request_and_wait(11, &fetch_from(4, 1 << 20));
+    alter(&mut rig, &[("remote.copy.lag.ms", "0")]);
+    rig.pass(3 * ROUNDS_MS);
+    (rig, files)
+}
+
+#[test]
+fn the_segments_of_a_wiped_log_are_copied_only_once_they_are_restored() {
+    let (mut rig, files) = wiped_before_its_copy();
+    assert_eq!(histories(&mut rig), ["0: 01", "1: 01", "2: 01", "3: 01"]);
+    files.iter().for_each(|(name, bytes)| rig.write(name, bytes));
+    rig.restart();
+    alter(&mut rig, &[("local.retention.bytes", "1")]);
+    rig.pass(3 * ROUNDS_MS);
+    assert_eq!((offsets_from(&mut rig, 0), local(&rig)), (Vec::from_iter(0..7), vec![6, 7]));
+}
+
+#[test]
+fn a_restart_gives_up_the_uncopied_segments_of_a_wiped_log() {
+    let (mut rig, _) = wiped_before_its_copy();
+    rig.restart();
+    alter(&mut rig, &[("local.retention.bytes", "1")]);
+    rig.pass(3 * ROUNDS_MS);
+    assert_eq!((offsets_from(&mut rig, 0), local(&rig)), (vec![0, 1, 2, 3, 6], vec![6, 7]));
 }

@@ -55,12 +55,14 @@ impl Partitions {
         let partition = self
             .get(key)
             .filter(|it| is_running && it.role != Role::Offline && it.following.truncation.is_none());
-        let Some(check) = partition.and_then(|it| it.log.maybe_begin_file_check()) else { return };
+        let Some(partition) = partition else { return };
+        let Some(check) = partition.log.maybe_begin_file_check() else { return };
+        let is_replicated = partition.assignment.replica_count > 1;
         let token = self.begin(node, key, Operation::FileCheck);
         effects.dir_job(JobQueue::Long, self.dir_of_log(key), move |disk| {
             JobResult::FilesChecked(
                 token,
-                io_result(missing::check(disk, &check, key.topic, suspect).map(Box::new)),
+                io_result(missing::check(disk, &check, key.topic, is_replicated, suspect).map(Box::new)),
             )
         });
     }
