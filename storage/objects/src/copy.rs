@@ -5,6 +5,7 @@
 //! - The parts and indexes of all copies together take a quarter of the cache at most. A single part or index
 //!   that is larger runs alone, and leaves the rest of the cache to reads.
 //! - A copy ends only when none of its requests is in flight, so that a deletion after it leaves no object.
+//!   The exception is a request that has timed out, which the store may still complete.
 
 use std::pin::pin;
 use std::sync::Arc;
