@@ -447,7 +447,7 @@ fn a_default_cleanup_policy_with_compaction_does_not_apply_to_a_tiered_topic() {
         rig.restart();
         produce(&mut rig, "t", 1);
     }
-    assert_eq!((offsets_from(&mut rig, 0), local(&rig)), (Vec::from_iter(0..8), vec![6, 7]));
+    assert_eq!((offsets_from(&mut rig, 0), local(&rig)), (Vec::from_iter(0..8), vec![7]));
 }
 
 #[test]
