@@ -634,8 +634,9 @@ impl Machine for Quorum {
             }
             return;
         }
+        let is_log_usable = self.is_log_usable();
         let Some(running) = self.running.as_mut().filter(|_| !self.closing) else { return };
-        if running.raft.deadline() <= now.mono && !self.is_full && !running.is_backed_up() {
+        if running.raft.deadline() <= now.mono && is_log_usable {
             running.raft.handle(now, RaftEvent::Tick, &mut self.raft_effects);
         }
         if running.controller.next_timer() <= now.mono {
@@ -732,11 +733,7 @@ impl Quorum {
                 let state = state.into_iter().flatten().fold(self.probes.deadline(), Mono::min);
                 let late_sync = running.late_sync.as_ref().map_or(Mono::NEVER, |(at, ..)| *at);
                 let removal = running.removals.iter().map(|(at, _)| *at).min().unwrap_or(Mono::NEVER);
-                let raft = if self.is_full || running.is_backed_up() {
-                    Mono::NEVER
-                } else {
-                    running.raft.deadline()
-                };
+                let raft = if self.is_log_usable() { running.raft.deadline() } else { Mono::NEVER };
                 let machines = raft.min(running.controller.next_timer());
                 let house = running.retention_at.min(removal);
                 machines

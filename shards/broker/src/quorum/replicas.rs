@@ -20,6 +20,7 @@ use storage::{Disk, OpenMode};
 
 use super::probes::Contact;
 use super::{Operation, Origin, Quorum, job};
+use crate::connections::close::CloseReason;
 use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::Issuer;
@@ -65,7 +66,7 @@ impl Quorum {
         !self.is_full && self.running.as_ref().is_some_and(|it| !it.is_backed_up())
     }
 
-    /// Passes a request to Raft. Returns the origin if the body cannot be decoded.
+    /// Passes a request to Raft. Fails if the metadata log is not usable, or the body cannot be decoded.
     pub(super) fn start_raft_request(
         &mut self,
         now: Now,
@@ -73,10 +74,10 @@ impl Quorum {
         (key, version): (ApiKey, i16),
         body: &[u8],
         effects: &mut Effects,
-    ) -> Result<(), Origin> {
+    ) -> Result<(), CloseReason> {
         let is_usable = self.is_log_usable();
         let Some(running) = self.running.as_mut().filter(|_| is_usable) else {
-            return Err(origin);
+            return Err(CloseReason::MetadataLog);
         };
         let decoded = decode_request(key, version, body);
         let may = |client: &Client| client.allows_cluster(&self.node, required_operation(key));
@@ -118,7 +119,7 @@ impl Quorum {
                 self.reply(origin, body, effects);
                 Ok(())
             }
-            Some(Err(_)) | None => Err(origin),
+            Some(Err(_)) | None => Err(CloseReason::Malformed),
         }
     }
 

@@ -53,8 +53,7 @@ impl Quorum {
         }
     }
 
-    /// Passes a request to Raft or the controller. Returns the origin if the request is unsupported or
-    /// malformed.
+    /// Passes a request to Raft or the controller. An error means that it gets no response.
     pub(super) fn request(
         &mut self,
         now: Now,
@@ -62,12 +61,12 @@ impl Quorum {
         (key, version): (i16, i16),
         body: &[u8],
         effects: &mut Effects,
-    ) -> Result<(), Origin> {
-        let Ok(key) = ApiKey::try_from(key) else { return Err(origin) };
+    ) -> Result<(), CloseReason> {
+        let Ok(key) = ApiKey::try_from(key) else { return Err(CloseReason::Malformed) };
         match table::by(key, ListenerKind::Controller) {
             Handler::Raft => return self.start_raft_request(now, origin, (key, version), body, effects),
             Handler::Controller => {}
-            _ => return Err(origin),
+            _ => return Err(CloseReason::Malformed),
         }
         if let Some(client) =
             origin.client(&self.connections).filter(|client| client.is_too_early(&self.node))
@@ -76,7 +75,7 @@ impl Quorum {
             let _ = client.allows_cluster(&self.node, AclOperation::ClusterAction);
             return self.reject_early(origin, (key, version), body, effects);
         }
-        let Some(running) = &mut self.running else { return Err(origin) };
+        let Some(running) = &mut self.running else { return Err(CloseReason::MetadataLog) };
         self.next_request += 1;
         let token = self.next_request;
         let made = &mut self.controller_effects;
@@ -116,28 +115,27 @@ impl Quorum {
             running.control(now, event, made);
         });
         if !handed {
-            return Err(origin);
+            return Err(CloseReason::Malformed);
         }
         self.pending_requests.insert(token, (origin, version));
         Ok(())
     }
 
-    /// Rejects a request that arrives before the ACLs are loaded. Returns the origin if the body cannot be
-    /// decoded.
+    /// Rejects a request that arrives before the ACLs are loaded.
     fn reject_early(
         &mut self,
         origin: Origin,
         (key, version): (ApiKey, i16),
         body: &[u8],
         effects: &mut Effects,
-    ) -> Result<(), Origin> {
+    ) -> Result<(), CloseReason> {
         let rejection =
             controller::ApiError::new(ErrorCode::UnknownServerError, "The authorizer is not ready.");
         let mut response = None;
         controller::Request::decode(key, version, body, |request| {
             response = Some(request.error_response(&rejection))
         });
-        let Some(response) = response else { return Err(origin) };
+        let Some(response) = response else { return Err(CloseReason::Malformed) };
         let mut body = Vec::new();
         let written = response.encode(&mut body, version);
         self.reply(origin, written.map(|()| body), effects);
@@ -256,9 +254,7 @@ impl Quorum {
             _ => {
                 let origin = Origin::Conn { request, head };
                 let what = (head.key.code(), head.version);
-                if self.request(now, origin, what, body, effects).is_err() {
-                    let reason =
-                        if self.is_log_usable() { CloseReason::Malformed } else { CloseReason::MetadataLog };
+                if let Err(reason) = self.request(now, origin, what, body, effects) {
                     return Some(api::Outcome::Close(reason));
                 }
                 self.drive(now, effects);

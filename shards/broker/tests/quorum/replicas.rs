@@ -138,7 +138,7 @@ fn description() -> DescribeQuorumRequest<'static> {
 }
 
 #[test]
-fn a_valid_request_on_a_full_disk_is_not_logged_as_malformed() {
+fn on_a_full_disk_only_a_malformed_request_is_logged_as_malformed() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
     rig.fill();
@@ -148,6 +148,14 @@ fn a_valid_request_on_a_full_disk_is_not_logged_as_malformed() {
     assert!(rig.is_closed(sent));
     let line = rig.seen().lines.iter().rfind(|line| line.contains("closing the connection")).unwrap();
     assert!(line.contains("the controller's metadata log is loading, or its disk is full or hung"), "{line}");
+
+    // The line is rate-limited.
+    rig.pass(61_000);
+    let conn = rig.connect(0, CONTROLLER);
+    let sent = rig.send_body(conn, ApiKey::BrokerHeartbeat, 1, &[2]);
+    assert!(rig.is_closed(sent));
+    let line = rig.seen().lines.iter().rfind(|line| line.contains("closing the connection")).unwrap();
+    assert!(line.contains("the request is malformed"), "{line}");
 }
 
 #[test]
