@@ -138,7 +138,7 @@ fn description() -> DescribeQuorumRequest<'static> {
 }
 
 #[test]
-fn on_a_full_disk_only_a_malformed_request_is_logged_as_malformed() {
+fn on_a_full_disk_a_valid_request_and_a_malformed_heartbeat_get_their_own_reasons() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
     rig.fill();
@@ -149,8 +149,6 @@ fn on_a_full_disk_only_a_malformed_request_is_logged_as_malformed() {
     let line = rig.seen().lines.iter().rfind(|line| line.contains("closing the connection")).unwrap();
     assert!(line.contains("the controller's metadata log is loading, or its disk is full or hung"), "{line}");
 
-    // The line is rate-limited.
-    rig.pass(61_000);
     let conn = rig.connect(0, CONTROLLER);
     let sent = rig.send_body(conn, ApiKey::BrokerHeartbeat, 1, &[2]);
     assert!(rig.is_closed(sent));
