@@ -76,6 +76,8 @@ const COMPILER_NICENESS: i32 = -6;
 pub(crate) const COMPILER_PERCENT_MAX: f64 = 5.0;
 /// How long a workload runs in a pass.
 const WORKLOAD_SECONDS: f64 = 3.0;
+/// JVMs that share busy CPUs compile in bursts, and a shorter pass can fall between two of them.
+const CLUSTER_PASS_SECONDS_MIN: f64 = 45.0;
 /// How long it takes until the files of a deleted topic are removed.
 pub(crate) const REMOVAL: Duration = Duration::from_millis(1500);
 
@@ -131,7 +133,8 @@ impl Baseline {
         Compiler::of(&pids).set_niceness(COMPILER_NICENESS);
         let warm_up = self.repeat(|| {
             let mut compiler = Compiler::of(&pids);
-            let result = compiler.during(&mut pass);
+            let result = self
+                .run_pass(pids.len(), || compiler.during(&mut pass).map(|()| compiler.elapsed as f64 / 1e9));
             let (seconds, percent) = (compiler.elapsed as f64 / 1e9, compiler.percent());
             println!("kafka    warm-up     {seconds:.0} s, compiler threads at {percent:.1} % of a core");
             match result {
@@ -154,6 +157,18 @@ impl Baseline {
             }
         }
         Ok(Warmed { warm_up: Some(warm_up), compiler })
+    }
+
+    /// Runs `workloads` until they make a whole pass. They return the seconds of the pass so far.
+    fn run_pass(&self, jvms_count: usize, mut workloads: impl FnMut() -> io::Result<f64>) -> io::Result<()> {
+        let seconds_min = if jvms_count > 1 { CLUSTER_PASS_SECONDS_MIN } else { 0.0 };
+        // The count is bounded, since some callers only report a workload that fails at once.
+        for _ in 0..(CLUSTER_PASS_SECONDS_MIN / WORKLOAD_SECONDS) as usize {
+            if workloads()? >= seconds_min.min(self.warm_seconds_max) {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// `pass` returns its seconds and the compiler's percentage of a core.
@@ -367,6 +382,31 @@ mod tests {
     #[test]
     fn warm_up_ends_with_the_first_pass_under_five_percent_jit_time() {
         check(300.0, &[70.0, 5.0, 4.9, 1.0], "| 1 | 30 | 3 | 4.9 % | 0.0 % | yes |");
+    }
+
+    #[test]
+    fn pass_of_a_cluster_repeats_its_workloads_within_the_time_limit() {
+        for (jvms_count, warm_seconds_max, expected) in [(1, 300.0, 10.0), (3, 300.0, 50.0), (3, 15.0, 20.0)]
+        {
+            let mut seconds = 0.0;
+            let workloads = || {
+                seconds += 10.0;
+                Ok(seconds)
+            };
+            Baseline { warm_seconds_max, tuning: ALL_CORES }.run_pass(jvms_count, workloads).unwrap();
+            assert_eq!(seconds, expected);
+        }
+    }
+
+    #[test]
+    fn pass_ends_if_its_workloads_take_no_time() {
+        let mut runs_count = 0;
+        let workloads = || {
+            runs_count += 1;
+            Ok(0.0)
+        };
+        Baseline { warm_seconds_max: 300.0, tuning: ALL_CORES }.run_pass(3, workloads).unwrap();
+        assert_eq!(runs_count, 15);
     }
 
     #[test]
