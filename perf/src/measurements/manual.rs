@@ -41,9 +41,10 @@ const README: [(&str, Source, &str, &str); 6] = [
         " cores",
     ),
     ("End-to-end p99 latency at that rate", Source::Headline(Row::Keyed), "p99_ms", " ms"),
+    // Kafka is faster there, with its tuned JVM, than in `saturated` with its default one.
     (
-        "Highest throughput, with three replicas and `acks=all`",
-        Source::Headline(Row::Saturated),
+        "Highest throughput on XFS, with three replicas and `acks=all`",
+        Source::Headline(Row::SaturatedXfs),
         "mb_per_s",
         " MB/s",
     ),

@@ -197,13 +197,21 @@ pub(crate) fn compared_rows() -> impl Iterator<Item = Row> {
     against_kafka(&Results::default()).into_iter().map(|result| result.goal.row)
 }
 
-/// Corelog's and Kafka's figures in one line of [`comparison`], for a table without footnotes. A Kafka that
-/// was still compiling needs none if it did better than a warmed one in another take.
+/// Corelog's and Kafka's figures in one line of [`comparison`], or their throughput on XFS, for a table
+/// without footnotes. A Kafka that was still compiling needs none if it did better than a warmed one in
+/// another take.
 pub(crate) fn plain_pair(results: &Results, row: Row, quantity: &str) -> Option<[f64; 2]> {
-    let best =
-        against_kafka(results).into_iter().find(|it| (it.goal.row, it.goal.quantity) == (row, quantity))?;
+    let on_xfs = highest_throughput(Row::SaturatedXfs);
+    let mut lines = against_kafka(results);
+    lines.push(on_xfs.evaluate(&results.best_for_kafka(on_xfs)));
+    let best = lines.into_iter().find(|it| (it.goal.row, it.goal.quantity) == (row, quantity))?;
     let mut takes = results.takes().map(|take| best.goal.evaluate(&take));
     best.pair().filter(|_| takes.any(|take| take.pair().is_some() && !take.is_kafka_cold))
+}
+
+/// Compares a saturated row with the Kafka that ran on the same file system.
+fn highest_throughput(row: Row) -> Goal {
+    goals::goal("", row, BYTES, Reference::KafkaIn(Row::Saturated), Bound::AtLeast(NO_GOAL))
 }
 
 /// Renders the table for users, which has the plot's ratios.
@@ -246,7 +254,7 @@ pub(crate) fn file_systems(results: &Results) -> String {
     let header = cells!["Highest throughput", "Corelog", "Kafka", "Corelog's p99.9 at that rate"];
     let mut table = Table::begin(&mut out, header);
     for (title, row) in lines([Row::Saturated, Row::SaturatedExt4, Row::SaturatedXfs]) {
-        let throughput = goal(row, BYTES, Row::Saturated, Bound::AtLeast(NO_GOAL));
+        let throughput = highest_throughput(row);
         let take = results.best_for_kafka(throughput);
         let [own, other] = cells_of(throughput.evaluate(&take));
         let [tail, _] = cells_of(goal(row, P999, Row::Saturated, Bound::AtMost(NO_GOAL)).evaluate(&take));

@@ -50,6 +50,7 @@ mod tests {
 
     use super::super::pages::{comparison, file_systems, plain_pair};
     use super::*;
+    use crate::rig::servers::KAFKA_ZGC;
 
     /// Each take has its binary, Kafka's throughput and its compiler's share. Corelog reaches 240 MB/s.
     fn measure(takes: &[(&str, f64, f64)]) -> Results {
@@ -87,6 +88,21 @@ mod tests {
         assert_eq!(kafka_in_readme(&[("a", 120.0, 9.0), ("a", 80.0, 1.0)]), Some(120.0));
         assert_eq!(kafka_in_readme(&[("a", 60.0, 9.0), ("a", 80.0, 1.0)]), Some(80.0));
         assert_eq!(kafka_in_readme(&[("a", 120.0, 9.0), ("a", 80.0, 9.0)]), None);
+    }
+
+    #[test]
+    fn throughput_on_xfs_is_paired_only_with_a_warmed_kafka_on_xfs() {
+        let pair = |compiler: Option<f64>| {
+            let mut results = measure(&[("a", 60.0, 1.0)]);
+            results.reset(Row::SaturatedXfs);
+            results.add(Row::SaturatedXfs, "corelog.mb_per_s", 220.0);
+            if let Some(compiler) = compiler {
+                let figures = [("mb_per_s", 80.0), ("compiler_percent", compiler)];
+                results.add_round(Row::Saturated, KAFKA_ZGC, &figures);
+            }
+            plain_pair(&results, Row::SaturatedXfs, "mb_per_s")
+        };
+        assert_eq!([Some(1.0), Some(9.0), None].map(pair), [Some([220.0, 80.0]), None, None]);
     }
 
     #[test]
