@@ -198,14 +198,14 @@ pub(crate) fn compared_rows() -> impl Iterator<Item = Row> {
 }
 
 /// Corelog's and Kafka's figures in one line of [`comparison`], or their throughput on XFS, for a table
-/// without footnotes. A Kafka that was still compiling needs none if it did better than a warmed one in
-/// another take.
+/// without footnotes. A Kafka that was still compiling needs none if a warmed one was further behind
+/// Corelog in another take.
 pub(crate) fn plain_pair(results: &Results, row: Row, quantity: &str) -> Option<[f64; 2]> {
     let on_xfs = highest_throughput(Row::SaturatedXfs);
     let mut lines = against_kafka(results);
     lines.push(on_xfs.evaluate(&results.best_for_kafka(on_xfs)));
     let best = lines.into_iter().find(|it| (it.goal.row, it.goal.quantity) == (row, quantity))?;
-    let mut takes = results.takes().map(|take| best.goal.evaluate(&take));
+    let mut takes = results.takes(best.goal).map(|take| best.goal.evaluate(&take));
     best.pair().filter(|_| takes.any(|take| take.pair().is_some() && !take.is_kafka_cold))
 }
 

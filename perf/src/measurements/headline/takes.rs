@@ -5,7 +5,7 @@
 use serde_json::Value;
 
 use super::Row;
-use super::goals::Goal;
+use super::goals::{Goal, Reference};
 use crate::rig::results::{Results, push};
 
 /// A row's field with its earlier complete takes, oldest first.
@@ -24,23 +24,30 @@ impl Results {
         self.row_mut(row)[EARLIER_TAKES] = takes;
     }
 
-    /// These results, and then a copy for each earlier take, in which that take replaces its row.
-    pub(super) fn takes(&self) -> impl Iterator<Item = Self> {
-        let rows = self.0["rows"].as_object().into_iter().flatten();
-        let earlier = rows.flat_map(move |(name, row)| {
-            row[EARLIER_TAKES].as_array().into_iter().flatten().map(move |take: &Value| {
-                let mut results = self.clone();
-                *results.row_mut(name) = take.clone();
-                results
-            })
+    /// A copy of these results for each take of `goal`. If it compares two rows, any two of their takes are one.
+    pub(super) fn takes(&self, goal: Goal) -> impl Iterator<Item = Self> {
+        self.takes_of(goal.row).into_iter().flat_map(move |take| match goal.reference {
+            Reference::KafkaIn(row) if row != goal.row => take.takes_of(row),
+            _ => vec![take],
+        })
+    }
+
+    /// These results, and then a copy for each earlier take of `row`, in which that take replaces the row.
+    fn takes_of(&self, row: Row) -> Vec<Self> {
+        let earlier = self.row(row)[EARLIER_TAKES].as_array().into_iter().flatten().map(|take: &Value| {
+            let mut results = self.clone();
+            *results.row_mut(row) = take.clone();
+            results
         });
-        std::iter::once(self.clone()).chain(earlier)
+        std::iter::once(self.clone()).chain(earlier).collect()
     }
 
     /// The one of [`Self::takes`] in which Corelog is least ahead in `goal`.
     pub(super) fn best_for_kafka(&self, goal: Goal) -> Self {
         let lead = |take: &Self| goal.evaluate(take).times_better().map_or(f64::INFINITY, |(times, _)| times);
-        self.takes().min_by(|one, other| lead(one).total_cmp(&lead(other))).expect("there is a latest take")
+        self.takes(goal)
+            .min_by(|one, other| lead(one).total_cmp(&lead(other)))
+            .expect("there is a latest take")
     }
 }
 
@@ -103,6 +110,22 @@ mod tests {
             plain_pair(&results, Row::SaturatedXfs, "mb_per_s")
         };
         assert_eq!([Some(1.0), Some(9.0), None].map(pair), [Some([220.0, 80.0]), None, None]);
+    }
+
+    #[test]
+    fn pair_of_two_rows_survives_a_retake_of_both() {
+        let mut results = Results::default();
+        for (own, kafka) in [(200.0, 100.0), (240.0, 80.0)] {
+            let earlier = results.clone();
+            for (row, side, rate) in [(Row::SaturatedXfs, "corelog", own), (Row::Saturated, KAFKA_ZGC, kafka)]
+            {
+                results.reset(row);
+                results.add_round(row, side, &[("mb_per_s", rate)]);
+                results.row_mut(row)["state"] = json!("done");
+                assert!(results.conclude(row, "", &earlier));
+            }
+        }
+        assert_eq!(plain_pair(&results, Row::SaturatedXfs, "mb_per_s"), Some([200.0, 100.0]));
     }
 
     #[test]
