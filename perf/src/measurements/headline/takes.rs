@@ -24,7 +24,7 @@ impl Results {
         self.row_mut(row)[EARLIER_TAKES] = takes;
     }
 
-    /// A copy of these results for each take of `goal`. If it compares two rows, any two of their takes are one.
+    /// A copy of these results for each take of `goal`, or for each pair of takes if it compares two rows.
     pub(super) fn takes(&self, goal: Goal) -> impl Iterator<Item = Self> {
         self.takes_of(goal.row).into_iter().flat_map(move |take| match goal.reference {
             Reference::KafkaIn(row) if row != goal.row => take.takes_of(row),
