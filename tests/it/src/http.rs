@@ -4,6 +4,8 @@ use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
+use crate::cluster::eventually;
+
 #[derive(Debug)]
 pub struct Response {
     pub status: u16,
@@ -40,9 +42,14 @@ pub fn call(address: SocketAddr, method: &str, path: &str, body: &str) -> io::Re
     send(address, &request, Duration::from_secs(20)).map(|response| (response.status, response.body))
 }
 
-/// Returns the body. Panics unless the status is 200.
+/// Returns the body. Panics unless the status is 200. Waits for the listener, which a node may open after its
+/// client listeners.
 pub fn get(address: SocketAddr, path: &str) -> String {
-    let (status, body) = call(address, "GET", path, "").expect("a response");
+    let response = eventually("the HTTP listener is open", || match call(address, "GET", path, "") {
+        Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => None,
+        response => Some(response),
+    });
+    let (status, body) = response.expect("a response");
     assert_eq!(status, 200, "{path}: {body}");
     body
 }

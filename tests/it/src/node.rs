@@ -5,7 +5,7 @@ use crate::folder::Folder;
 pub use crate::ports::free_ports;
 use crate::process::Process;
 use crate::{binary, probe};
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
@@ -130,7 +130,11 @@ impl Node {
     /// Like `up`, with an admin listener. Also returns its address.
     pub fn with_admin(word: &str, settings: &[(&str, &str)]) -> (Node, SocketAddr) {
         let admin = SocketAddr::from((Ipv4Addr::LOCALHOST, free_ports::<1>()[0]));
-        (Node::up(word, &[&[("corelog.admin.listener", &*admin.to_string())], settings].concat()), admin)
+        let mut node =
+            Node::up(word, &[&[("corelog.admin.listener", &*admin.to_string())], settings].concat());
+        // It opens on its own thread, possibly after the client listeners.
+        node.wait_until("the admin listener is open", |_| TcpStream::connect(admin).is_ok());
+        (node, admin)
     }
 
     /// Runs a built-in tool against the node and returns its output. `words` are the tool and its options.

@@ -358,6 +358,8 @@ fn running_node_passes_readiness_and_liveness_probes() {
 fn admin_port_in_use_only_logs_an_error() {
     let (_first, admin) = Node::with_admin("taken", &[]);
     let mut second = Node::up("taken", &[(ADMIN, &admin.to_string())]);
+    second
+        .wait_until("it has tried the port", |node| node.times_logged("cannot open the admin listener") > 0);
     assert!(second.stop().success());
     let log = second.log();
     let lines: Vec<&str> =

@@ -126,6 +126,9 @@ fn the_overview_reports_a_corrupt_log() {
     std::fs::write(&segment, bytes).unwrap();
     node.start();
     node.wait_until_it_serves();
+    node.wait_until("the admin listener is open again", |node| {
+        node.times_logged("serving the web console") > 1
+    });
     api.until("overview", &[], |it| {
         let _ = super::connect(&node).fetch("t", 0, Offset(400), &FetchOptions::default());
         problems(it) == ["corrupt_log"]

@@ -1,7 +1,7 @@
 //! `corelog cluster start --secure`.
 
 use std::io::{BufRead, BufReader};
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -45,6 +45,7 @@ fn a_secure_local_cluster_prints_commands_that_work_and_keeps_its_secrets_in_pri
             let arguments = std::fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap();
             assert!(arguments.ends_with("/server.properties\0") && !arguments.contains(password));
         }
+        eventually("the admin listener is open", || TcpStream::connect(("127.0.0.1", port + 2)).ok());
         let (ca, url) =
             (dir.join("ca.pem").display().to_string(), format!("https://localhost:{}/metrics", port + 2));
         assert_eq!(https(&ca, &url, Some(&format!("admin:{password}")), None).unwrap().0, 200);
