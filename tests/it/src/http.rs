@@ -45,7 +45,7 @@ pub fn call(address: SocketAddr, method: &str, path: &str, body: &str) -> io::Re
 /// Returns the body. Panics unless the status is 200. Waits for the listener, which a node may open after its
 /// client listeners.
 pub fn get(address: SocketAddr, path: &str) -> String {
-    let response = eventually("the HTTP listener is open", || match call(address, "GET", path, "") {
+    let response = eventually(&format!("{address} listens"), || match call(address, "GET", path, "") {
         Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => None,
         response => Some(response),
     });
