@@ -46,8 +46,8 @@ impl ProducerEntry {
 
 impl Producers {
     /// What this state lacks of `replayed`, which is of the same offset and includes the batches from
-    /// `refilled` on. `trusts_earlier` is false if compaction may have removed the markers of earlier
-    /// transactions. Producers that have expired at `now` stay absent.
+    /// `refilled` on. `trusts_earlier` is false if the log may lack the markers of earlier transactions.
+    /// Producers that have expired at `now` stay absent.
     #[must_use]
     pub fn corrections(
         &self,

@@ -339,6 +339,25 @@ fn shorten(log: &mut Log, disk: &MemDisk, base: i64, kept_count: Option<usize>) 
 }
 
 #[test]
+fn a_repair_reopens_no_transaction_whose_marker_is_below_the_log_start() {
+    let disk = written("d1 | c1 p p | p");
+    let mut log = recover(&disk);
+    log.delete_records(Offset(2)).unwrap();
+    assert_eq!(log.delete_below_start(now(1_000_000)), 1);
+    perform(&mut log, &disk).unwrap();
+    let lost = shorten(&mut log, &disk, 1, Some(0));
+    let marker_size = Header::parse(&lost).unwrap().size as usize;
+    repair(&mut log, &disk, Refill::Partial, &lost[marker_size..]).unwrap();
+    assert_eq!(log.last_stable_offset(), Offset(5));
+    // The next repair replays a segment that lacks the marker, and has no hole for it.
+    let lost = shorten(&mut log, &disk, 1, Some(1));
+    repair(&mut log, &disk, Refill::Exact, &lost).unwrap();
+    for log in [log, recover(&disk)] {
+        assert_eq!(log.last_stable_offset(), Offset(5));
+    }
+}
+
+#[test]
 fn a_segment_that_is_shortened_before_it_is_finished_keeps_its_aborts_and_producers() {
     for (kept_count, is_rolled) in [(Some(1), false), (Some(1), true), (Some(0), false), (None, false)] {
         let disk = MemDisk::default();
