@@ -128,6 +128,8 @@ pub struct CorruptionScan {
     /// The file that was read.
     pub segment: SegmentId,
     pub file: FileRef,
+    /// The position and the offset of an earlier batch, from which no known hole interrupts the headers.
+    pub start: (u32, Offset),
     /// The position of the corrupt batch.
     pub position: u32,
     /// The lowest offset expected at that position.

@@ -169,7 +169,8 @@ fn first_hole(disk: &dyn Disk, dir: &Path, segment: &ExpectedSegment, len: u32) 
     }
     let (file, end) = (segment.file.clone(), segment.end);
     let hole = if position < len {
-        scan_corruption(disk, &CorruptionScan { segment: segment.id, file, position, from, upto: len, end })?
+        let (segment, start) = (segment.id, (0, segment.id.base));
+        scan_corruption(disk, &CorruptionScan { segment, file, start, position, from, upto: len, end })?
     } else {
         let gap = Hole { from, end, segment: segment.id.base, position, position_end: position };
         (len < segment.size && from < end).then_some(gap)

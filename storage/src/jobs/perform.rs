@@ -277,10 +277,10 @@ pub fn scan_corruption(disk: &dyn Disk, work: &CorruptionScan) -> io::Result<Opt
     let file = work.file.get(disk)?;
     empty_as_missing(file)?;
     let (mut position, upto) = (u64::from(work.position), u64::from(work.upto));
-    let mut walk = Walk::new(file, 0, upto);
-    let mut expected = work.segment.base;
+    let mut walk = Walk::new(file, work.start.0.into(), upto);
+    let mut expected = work.start.1;
     // The position and the expected offset of the last batch scanned.
-    let (mut last_at, mut last_from) = (0, expected);
+    let (mut last_at, mut last_from) = (walk.position(), expected);
     let mut last_magic = 0;
     while walk.position() < position
         && let Step::Batch { position: at, header, .. } = walk.next_header()?

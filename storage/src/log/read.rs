@@ -285,11 +285,13 @@ impl Log {
         let end = self.segments.get(at + 1).map_or(self.end, |next| next.base);
         let segment = &self.segments[at];
         let upto = segment.written.size;
+        let previous = self.holes_of(at).into_iter().rfind(|it| it.position_end <= position);
         (position < upto).then(|| CorruptionScan {
             segment: segment.id(),
             file: segment.log.clone(),
+            start: previous.map_or((0, segment.base), |it| (it.position_end, it.end)),
             position,
-            from: from.max(segment.base),
+            from: from.max(previous.map_or(segment.base, |it| it.end)),
             upto,
             end,
         })
