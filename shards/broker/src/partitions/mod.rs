@@ -392,7 +392,11 @@ impl Partitions {
                     partition.cleaner.on_holes_changed();
                 }
                 self.check_holes(now, node, key, effects);
-                let step = stopped.retry(self.get(key).expect("a repair closes no log"));
+                let step = match self.get(key) {
+                    Some(partition) => stopped.retry(partition),
+                    // A shutdown has waited for this scan.
+                    None => Step::Done(stopped.fail(ErrorCode::NotLeaderOrFollower)),
+                };
                 if let Some(response) = self.continue_search(node, key, requester, step, effects) {
                     self.responses.push((requester, response));
                 }

@@ -2,11 +2,14 @@
 
 use std::cell::Cell;
 
+use broker::messages::event::Event;
+use broker::messages::ids::CoreId;
+use broker::messages::mesh::Mesh;
 use metadata::records::{Record, Resource};
 use protocol::client::fetch::FetchResponse;
 use protocol::client::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use protocol::records::{BatchBuilder, stamp};
-use protocol::{LeaderEpoch, Offset, Timestamp};
+use protocol::{LeaderEpoch, Offset, Rng, Timestamp};
 use sim::disk::Crash;
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
@@ -279,6 +282,63 @@ fn a_leader_with_many_holes_in_one_segment_resigns_and_still_repairs_them() {
             assert!(log(&pair.one) == log(&pair.two));
         }
     }
+}
+
+/// Such a hole interrupts the chain of headers that leads to the next one.
+#[test]
+fn holes_after_one_with_a_corrupt_header_are_repaired_too() {
+    let damages: [fn(&mut [u8]); 4] = [|it| it.fill(0), |it| it[11] += 9, |it| it[16] = 9, |it| it[65] ^= 1];
+    for interval_ms in ["100", "100000000"] {
+        for (first, second) in (0..4).flat_map(|first| (0..4).map(move |second| (first, second))) {
+            let mut pair = with_corrupt(&[("corelog.scrub.interval.ms", interval_ms)], &[9]);
+            pair.one.disk().rot(&pair.one.path(&segment(0)), |bytes| {
+                damages[first](&mut bytes[70..140]);
+                damages[second](&mut bytes[280..350]);
+            });
+            row(&mut pair.one, &fetch(1));
+            pair.one.pass(1_000);
+            pair.pass(5_000);
+            assert!(log(&pair.one) == log(&pair.two), "{interval_ms} {first} {second}");
+        }
+    }
+}
+
+/// Consumers meet the corruption in any order, before the scrubber does.
+#[test]
+fn any_corruption_of_one_segment_is_repaired() {
+    let is_repaired = |seed: &u64| {
+        let mut rng = Rng::new(*seed);
+        let mut pair = with_corrupt(&[("corelog.scrub.interval.ms", "1000")], &[]);
+        let intact = log(&pair.two);
+        for _ in 0..=rng.below(4) {
+            let (from, len, value) = (rng.below(980), 1 + rng.below(100), rng.below(2) * rng.below(256));
+            // No CRC covers the base offset and the leader epoch, so one byte that it covers changes too.
+            let span = from as usize..980.min(from + len) as usize;
+            pair.one.disk().rot(&pair.one.path(&segment(0)), |bytes| {
+                bytes[span.clone()].fill(value as u8);
+                span.clone().for_each(|at| bytes[at / 70 * 70 + 65] = !intact[65]);
+            });
+        }
+        (0..rng.below(4)).for_each(|_| _ = row(&mut pair.one, &fetch(rng.below(14) as i64)));
+        pair.pass(10_000);
+        log(&pair.one) == intact && log(&pair.two) == intact
+    };
+    assert_eq!(Vec::from_iter((0..50).filter(|seed| !is_repaired(seed))), [0; 0]);
+}
+
+#[test]
+fn a_shutdown_closes_a_log_whose_repair_waits_while_more_corruption_is_measured() {
+    let mut pair = with_corrupt(&[], &[1, 5]);
+    let rig = &mut pair.one;
+    row(rig, &fetch(1));
+    rig.pass(100);
+    rig.hold().jobs = true;
+    let sent = rig.send(18, &fetch(5));
+    assert_eq!(rig.running().held_jobs(), 1);
+    rig.deliver(0, Event::Mesh { from: CoreId(0), message: Mesh::CloseLogs });
+    rig.run_jobs();
+    let response = rig.take_response(sent).expect("it is answered");
+    assert_eq!(response.responses[0].partitions[0].error_code, 6);
 }
 
 #[test]
