@@ -4,11 +4,12 @@ use std::path::{Path, PathBuf};
 
 use protocol::{Offset, Rng, Timestamp, Uuid};
 use storage::batch::Header;
+use storage::config::Tiering;
 use storage::jobs::future::FutureReplica;
 use storage::jobs::missing::{self, Finding};
 use storage::jobs::open::{OpenRules, open_log};
 use storage::jobs::perform::run_lookup;
-use storage::jobs::truncate::skip_hole;
+use storage::jobs::truncate::{RemoteStart, restart_tiered_log, skip_hole};
 use storage::log::TimestampSearch;
 use storage::log::repair::{Correcting, Refill};
 use storage::lookup::Outcome;
@@ -80,6 +81,38 @@ fn a_commit_marker_in_a_hole_changes_no_abort_of_a_later_segment() {
         repair(&mut log, &disk, Refill::Exact, &commit).unwrap();
         assert_eq!(aborted(&log), expected, "{script}");
     }
+}
+
+#[test]
+fn the_truncation_of_a_torn_tail_keeps_the_aborts_of_a_segment_without_indexes() {
+    let disk = written("d1 a1 | p | p p p");
+    for suffix in [names::INDEX, names::TIMEINDEX, names::TXNINDEX] {
+        disk.remove_file(&path(0, suffix)).unwrap();
+    }
+    rot(&disk, 3);
+    let config = LogConfig::default();
+    let (synced, holes_above_recovery_point) = (Offset(3), true);
+    let rules =
+        OpenRules { holes_above_recovery_point, torn_from: Some(synced), ..options(&config, false, synced) };
+    for _ in 0..2 {
+        let log = log_of(open_log(&disk, Path::new(DIR), &rules).unwrap().0, &config);
+        assert_eq!((log.end(), aborted(&log)), (Offset(4), vec![(1, 0, 1)]));
+    }
+}
+
+#[test]
+fn a_tiered_log_that_is_restarted_forgets_its_holes() {
+    let disk = written("p | p");
+    let tiering = Tiering { is_copying: true, local_retention_ms: -1, local_retention_bytes: -1 };
+    let config = LogConfig { tiering: Some(tiering), ..LogConfig::default() };
+    let rules = options(&config, true, Offset(2));
+    let (before, _) = skip_hole(&disk, Path::new(DIR), Offset(2), Offset(5), &rules).unwrap();
+    assert_eq!(before.holes.len(), 1);
+    let snapshot = storage::snapshot::encode(&before.producers).into();
+    let start = RemoteStart { log_start: Offset(0), epochs: before.epochs, snapshot };
+    let (loaded, _) = restart_tiered_log(&disk, Path::new(DIR), Offset(50), &start, &rules).unwrap();
+    let log = log_of(loaded, &config);
+    assert_eq!((log.local_start(), log.holes()), (Offset(50), &[][..]));
 }
 
 #[test]
