@@ -79,6 +79,16 @@ fn a_repair_fetches_little_more_than_its_hole() {
 }
 
 #[test]
+fn the_connection_of_a_repair_is_tuned_like_that_of_a_follower() {
+    let mut rig = filled(Pair::new(&[])).one;
+    let before = rig.seen().links_count;
+    for (is_catch_up, links_count) in [(false, 0), (true, 1)] {
+        row(&mut rig, &FetchRequest { is_catch_up, session_epoch: -1, ..fetch(0) });
+        assert_eq!(rig.seen().links_count - before, links_count);
+    }
+}
+
+#[test]
 fn a_hole_in_the_active_segment_is_repaired() {
     let mut pair = Pair::new(&[]);
     write(&mut pair.one, "a b c");

@@ -147,6 +147,8 @@ pub struct Seen {
     pub active_cores: std::collections::BTreeSet<u16>,
     /// The number of connection moves between shards.
     pub moves_count: u64,
+    /// How often a connection was named as that of another node.
+    pub links_count: u64,
     /// The number of byte ranges that were served from the in-memory log tail.
     pub tail_ranges_count: u64,
 }
@@ -564,8 +566,9 @@ impl RunningNode {
             }
             Effect::Drain { conn } if self.hold.drains => self.held_drains.push((core, conn)),
             Effect::Drain { conn } => self.drained(queue, core, conn),
+            Effect::SetLink { .. } => self.seen.links_count += 1,
             // Simulated connections carry whole frames.
-            Effect::LimitFrames { .. } | Effect::SetFollower { .. } | Effect::SetLink { .. } => {}
+            Effect::LimitFrames { .. } | Effect::SetFollower { .. } => {}
             Effect::SetReading { conn, .. } | Effect::DeferReading { conn } => {
                 let on = matches!(effect, Effect::SetReading { on: true, .. });
                 let number = conn_of(net, conn);

@@ -112,8 +112,9 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
         || (fetch.is_from_follower() && cx.client.allows_cluster(cx.node, AclOperation::ClusterAction));
     if std::mem::replace(&mut cx.client.is_follower, is_follower) != is_follower {
         cx.effects.push(Effect::SetFollower { conn: cx.request.conn, is_follower });
-        if is_follower && let FetchedBy::Follower(replica) = &fetch.by {
-            cx.on_broker_request(Some(replica.id));
+        if is_follower {
+            let sender = if let FetchedBy::Follower(replica) = &fetch.by { Some(replica.id) } else { None };
+            cx.on_broker_request(sender);
         }
     }
     if let FetchedBy::Follower(replica) = &fetch.by
