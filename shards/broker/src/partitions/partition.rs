@@ -21,7 +21,7 @@ use bytes::{Bytes, BytesMut};
 use coordinator::messages::Marker;
 use metadata::config::topic::TopicConfig;
 use protocol::records::{self, BatchBuilder, EndTxnMarker, TimestampType};
-use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Now, Offset, ProducerId, Timestamp};
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Now, Offset, ProducerId, Timestamp, Uuid};
 use raft::bugs;
 use storage::batch::BatchInfo;
 use storage::producers::Origin;
@@ -112,6 +112,8 @@ pub struct Partition {
     pub(super) deletions: Vec<Deletion>,
     pub(super) retention: RetentionState,
     pub(super) tiered_retention: TieredRetentionState,
+    /// The unfinished copies in the remote index that this broker has found to lack an object.
+    pub incomplete_copies: Vec<Uuid>,
     pub(super) cleaner: CleanerState,
     /// The count of evicted producers that was last logged.
     pub producers_dropped: u64,
@@ -163,6 +165,7 @@ impl Partition {
             deletions: Vec::new(),
             retention: RetentionState::default(),
             tiered_retention: TieredRetentionState::default(),
+            incomplete_copies: Vec::new(),
             cleaner: CleanerState::default(),
             producers_dropped: 0,
             in_doubt: Map::default(),

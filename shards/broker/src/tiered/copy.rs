@@ -47,8 +47,6 @@ pub struct Copier {
     /// The last segment that was found intact, so that the retries of its copy do not read it twice.
     checked: Option<(LeaderEpoch, SegmentId)>,
     failed_uploads_count: u32,
-    /// Unfinished copies in the index that `recovery` has found to lack an object.
-    incomplete: Vec<Uuid>,
     /// The closed segments that are not copied yet.
     pub lag: Backlog,
 }
@@ -87,7 +85,7 @@ impl Copier {
                 Step::Check(check)
             }
             _ => match self.plan(cx) {
-                Step::Idle => match Recovery::plan(cx, &mut self.incomplete) {
+                Step::Idle => match Recovery::plan(cx) {
                     Some(recovery) => self.recover(cx, Box::new(recovery), None),
                     None => Step::Idle,
                 },
@@ -230,7 +228,7 @@ impl Copier {
         mut recovery: Box<Recovery>,
         result: Option<StoreResult>,
     ) -> Step {
-        let step = recovery.step(cx, result, &mut self.incomplete);
+        let step = recovery.step(cx, result);
         self.state = match step {
             Step::Store(_) => State::Recovering(recovery),
             Step::Write(_) => State::Recovered,

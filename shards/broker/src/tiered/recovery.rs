@@ -3,7 +3,6 @@
 //!
 //! Invariant: the record is written again only after the store has returned every index and the last batch.
 
-use protocol::Uuid;
 use storage::remote::SegmentState;
 use storage::remote::records::Change;
 use storage::store::{IndexKind, SegmentRead, StoreError, StoreRequest, StoreResult, StoredSegment};
@@ -21,16 +20,16 @@ pub struct Recovery {
 
 impl Recovery {
     /// On a leader, the latest unfinished copy whose offsets are below the copier's position and are not
-    /// covered by any finished copy. `incomplete` are the copies that lack an object.
-    pub fn plan(cx: &mut Context<'_, '_>, incomplete: &mut Vec<Uuid>) -> Option<Self> {
+    /// covered by any finished copy.
+    pub fn plan(cx: &mut Context<'_, '_>) -> Option<Self> {
         let turn = &mut *cx.turn;
         let (partition, remote) = turn.partitions.tiered(turn.node, cx.key, turn.effects).ok()?;
         let Role::Leader(_) = partition.role else { return None };
-        incomplete.retain(|id| remote.get(*id).is_some());
+        partition.incomplete_copies.retain(|id| remote.get(*id).is_some());
         let log = &partition.log;
         let found = remote
             .sole_copies(log.log_start()..first_uncopied(log, remote).max(log.local_start()))
-            .filter(|it| it.last < log.end() && !incomplete.contains(&it.id))
+            .filter(|it| it.last < log.end() && !partition.incomplete_copies.contains(&it.id))
             .filter(|it| it.belongs_to(log.epochs()) || log.epochs().epoch_for(it.last).is_none())
             .filter(|it| cx.abandoned.iter().all(|abandoned| abandoned.id != it.id))
             .max_by_key(|it| remote.copy_number(it))?;
@@ -45,16 +44,15 @@ impl Recovery {
     }
 
     /// `result` is that of the previous step's request.
-    pub fn step(
-        &mut self,
-        cx: &mut Context<'_, '_>,
-        result: Option<StoreResult>,
-        incomplete: &mut Vec<Uuid>,
-    ) -> Step {
+    pub fn step(&mut self, cx: &mut Context<'_, '_>, result: Option<StoreResult>) -> Step {
         let StoredSegment { id, base, .. } = self.segment;
         match (result, self.requests.pop()) {
             (Some(Err(StoreError::NotFound | StoreError::Corrupt | StoreError::CorruptBatch)), _) => {
-                incomplete.push(id);
+                let turn = &mut *cx.turn;
+                let Ok((partition, _)) = turn.partitions.tiered(turn.node, cx.key, turn.effects) else {
+                    return Step::Idle;
+                };
+                partition.incomplete_copies.push(id);
                 Step::Again
             }
             (Some(Err(error)), _) => Step::store_failed(error),

@@ -475,13 +475,13 @@ fn metadata_records_are_durable_before_local_segments_are_deleted() {
 
 #[test]
 fn a_lost_copy_segment_finished_record_is_rewritten_only_if_the_remote_objects_exist() {
-    for (exists, history) in [(true, "3: 01"), (false, "3: 0")] {
+    for (exists, history, offsets) in [(true, "3: 01", &[3, 4, 5][..]), (false, "3: 0", &[4, 5])] {
         let mut rig = tiered(&[("local.retention.bytes", "1")]);
         rig.bucket().objects.retain(|_, object| exists || object.segment.base.0 != 3);
         lose_metadata(&mut rig, 7);
         produce(&mut rig, "t", 1);
         assert_eq!(histories(&mut rig)[3..], [history, "4: 01"]);
-        assert_eq!(delete_records::fetched(&mut rig, 3).0, if exists { 0 } else { 56 });
+        assert_eq!(offsets_from(&mut rig, 3), offsets);
     }
 }
 
@@ -632,6 +632,20 @@ fn a_corrupt_segment_before_removed_ones_hides_no_record_that_remote_storage_has
     let mut rig = partly_copied_and_removed(2, true);
     alter(&mut rig, &[("local.retention.bytes", "1")]);
     assert_eq!(offsets_from(&mut rig, 0), [0, 1, 2, 3, 5, 6]);
+}
+
+#[test]
+fn consumers_skip_a_removed_segment_whose_copy_was_interrupted() {
+    let mut rig = tiered(&[]);
+    rig.bucket().faults.delay_ms = 60_000;
+    produce(&mut rig, "t", 2);
+    assert_eq!(histories(&mut rig).last().unwrap(), "4: 0");
+    rig.disk().remove_file(&rig.path(&format!("t-0/{:020}.log", 4))).unwrap();
+    rig.bucket().faults.delay_ms = 0;
+    rig.restart();
+    alter(&mut rig, &[("local.retention.bytes", "1")]);
+    rig.pass(3 * ROUNDS_MS);
+    assert_eq!((offsets_from(&mut rig, 0), local(&rig)), (vec![0, 1, 2, 3, 5, 6], vec![6]));
 }
 
 #[test]

@@ -25,7 +25,6 @@ use crate::messages::partition::{
 use crate::node::Node;
 use crate::partitions::Partitions;
 use crate::partitions::partition::Partition;
-use storage::Log;
 
 /// After so many segments without aborts the search reads a producer snapshot, which usually ends it.
 const WALK_COUNT_MAX: usize = 64;
@@ -148,9 +147,13 @@ impl RemoteFetch {
         ShardResponse::Fetch(partition.validate_fetch(&self.params).unwrap_or_else(empty))
     }
 
-    /// The remote batch at the cursor is corrupt.
+    /// The remote batch at the cursor is corrupt. The copy may still have the rest of a local hole.
     pub fn corrupt(&self, partition: &Partition) -> ShardResponse {
-        ShardResponse::Fetch(partition.error_at_hole(&self.params, self.cursor))
+        let mut result = partition.error_at_hole(&self.params, self.cursor);
+        if let Some(Alternative::Corrupt(end)) = result.alternative.as_deref_mut() {
+            *end = self.cursor.plus(1);
+        }
+        ShardResponse::Fetch(result)
     }
 
     pub fn held_bytes(&self) -> usize {
@@ -170,13 +173,13 @@ impl RemoteFetch {
         let mut spans = log.remote_spans(remote, offset);
         let Some(span) = spans.next() else {
             if offset < local_start {
-                return self.skip_unlisted(log, remote);
+                return self.skip_unlisted(partition, remote);
             }
             // This offset is read remotely only because it is in a hole, part of which may have a copy.
             let copy = remote.finished_from(offset).next().map(|it| it.base).filter(|base| *base > offset);
             let end = log.hole_at(offset).map_or(offset, |hole| hole.end).min(partition.pass_gaps(offset));
             if end == offset || matches!(self.params.by, FetchedBy::Repair) {
-                return Step::Respond(self.corrupt(partition));
+                return Step::Respond(ShardResponse::Fetch(partition.error_at_hole(&self.params, offset)));
             }
             self.cursor = copy.map_or(end, |copy| copy.min(end));
             return self.read(partition, remote);
@@ -215,7 +218,7 @@ impl RemoteFetch {
                 return Step::Store(span.segment.id, request);
             }
             let Some(span) = log.remote_span(remote, self.cursor) else {
-                return self.skip_unlisted(log, remote);
+                return self.skip_unlisted(partition, remote);
             };
             let segment = span.segment;
             if !segment.is_txn_index_empty {
@@ -229,8 +232,8 @@ impl RemoteFetch {
         self.complete(partition)
     }
 
-    fn skip_unlisted(&mut self, log: &Log, remote: &RemoteLog) -> Step {
-        match unlisted_end(log, remote, self.cursor) {
+    fn skip_unlisted(&mut self, partition: &Partition, remote: &RemoteLog) -> Step {
+        match unlisted_end(partition, remote, self.cursor) {
             Some(end) => Step::Unlisted(std::mem::replace(&mut self.cursor, end)..end),
             // OFFSET_OUT_OF_RANGE would make the consumer skip records that may still be in the store.
             None => Step::Respond(ShardResponse::Fetch(FetchResult::error(ErrorCode::KafkaStorageError))),

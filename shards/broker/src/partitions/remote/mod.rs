@@ -17,7 +17,6 @@ pub(super) mod retention;
 use std::ops::Range;
 
 use protocol::{ErrorCode, Map, Mono, Now, Offset, Uuid};
-use storage::Log;
 use storage::log::RestoredEpochs;
 use storage::remote::{RemoteLog, RemoteSegment};
 use storage::store::{ClientWait, StoreError, StoreRequest, StoreResult, StoredSegment};
@@ -289,10 +288,10 @@ impl Partitions {
 
 /// Where the log continues after `offset`, for which it has no remote segment. `None` if the index has one
 /// that a leader may yet finish, or whose leader epochs this log may yet restore.
-fn unlisted_end(log: &Log, remote: &RemoteLog, offset: Offset) -> Option<Offset> {
-    let later =
-        remote.finished_from(offset).take(1).chain(remote.unfinished().filter(|it| it.last >= offset));
-    let end = later.map(|segment| segment.base).fold(log.local_start(), Offset::min);
+fn unlisted_end(partition: &Partition, remote: &RemoteLog, offset: Offset) -> Option<Offset> {
+    let may_finish = |it: &&RemoteSegment| it.last >= offset && !partition.incomplete_copies.contains(&it.id);
+    let later = remote.finished_from(offset).take(1).chain(remote.unfinished().filter(may_finish));
+    let end = later.map(|segment| segment.base).fold(partition.log.local_start(), Offset::min);
     (end > offset).then_some(end)
 }
 

@@ -1,5 +1,6 @@
 //! ShareFetch below the local log start offset.
 
+use storage::Disk;
 use storage::store::StoreError;
 
 use super::*;
@@ -51,6 +52,26 @@ fn acquired_records_are_sent_although_their_segment_is_deleted_while_the_respons
     assert_eq!(starts(&mut rig), (0, 4));
     rig.release();
     assert_eq!(wait(&mut rig, sent), "2-3");
+}
+
+#[test]
+fn a_corrupt_batch_in_the_copy_of_a_removed_segment_costs_no_other_batch() {
+    let mut rig = started(&SETTINGS);
+    tier(&mut rig);
+    set(&mut rig, &[("local.retention.bytes", "1000000")]);
+    (0..5).for_each(|_| produce(&mut rig, 0, 1));
+    rig.pass(2_000);
+    rig.disk().remove_file(&rig.path(&format!("t-0/{:020}.log", 2))).unwrap();
+    for object in rig.bucket().objects.values_mut().filter(|it| it.segment.base.0 == 2) {
+        let mut bytes = object.log.to_vec();
+        bytes[65] ^= 1;
+        object.log = bytes.into();
+    }
+    rig.restart();
+    rig.pass(2_000);
+    let mut member = Member::new(&mut rig, "a");
+    let delivered = [(); 6].map(|()| member.fetch(&mut rig));
+    assert_eq!(Vec::from_iter(delivered.iter().filter(|it| it.contains('-'))), ["0-1", "3-3", "4-4"]);
 }
 
 #[test]
