@@ -429,10 +429,6 @@ fn truncate_torn_tail(
     to: Offset,
     first: OpenReport,
 ) -> io::Result<(Loaded, OpenReport)> {
-    // Their `.txnindex` is not written yet, so the second open has to recover them again.
-    for opened in torn.loaded.iter().filter(|opened| opened.rebuilt) {
-        ignore_missing(disk.remove_file(&names::segment_path(dir, opened.segment.base, names::TIMEINDEX)))?;
-    }
     truncate::truncate_files(disk, dir, to)?;
     let (left, mut report) = open_log(disk, dir, options)?;
     let size = |segment: &LoadedSegment| u64::from(segment.tip.size);

@@ -86,6 +86,7 @@ pub(super) fn segment(
     let mut holes = Vec::new();
     let mut torn = false;
     let mut valid = 0;
+    let mut has_abort = false;
     let mut replay_batches = (task.later.len() < CACHED_SEGMENTS_MAX).then(Vec::new);
     loop {
         let at = walk.position();
@@ -107,6 +108,7 @@ pub(super) fn segment(
                     if let Some(replay_batches) = &mut replay_batches {
                         replay_batches.extend(ReplayBatch::of(at, &header, bytes));
                     }
+                    has_abort |= header.control() && header.info(bytes).marker.is_some_and(|it| !it.commit);
                     end = Offset(header.last.0 + 1);
                     valid = at + u64::from(header.size);
                 }
@@ -166,7 +168,8 @@ pub(super) fn segment(
     if valid > 0 {
         rebuilt.push_time();
     }
-    match write_indexes(disk, files, &rebuilt) {
+    let is_synced = options.clean || base < options.recovery_point;
+    match write_indexes(disk, files, &rebuilt, has_abort && is_synced) {
         Err(error) if is_full(&error) => drop_indexes(disk, &files.dir, base, &mut rebuilt.tip)?,
         written => written?,
     }
@@ -307,7 +310,12 @@ fn has_valid_batch_later(disk: &dyn Disk, files: &Files, later: &[Offset]) -> io
     Ok(false)
 }
 
-fn write_indexes(disk: &dyn Disk, files: &Files, segment: &Segment) -> io::Result<()> {
+/// A segment with these two passes the next open's check, which takes a missing `.txnindex` for an empty one.
+/// So one that `needs_txnindex` gets an invalid one first, until [`write_txnindex`] replaces it.
+fn write_indexes(disk: &dyn Disk, files: &Files, segment: &Segment, needs_txnindex: bool) -> io::Result<()> {
+    if needs_txnindex && files.entry(segment.base, names::TXNINDEX).is_none_or(|it| it.len == 0) {
+        write_whole(disk, &names::segment_path(&files.dir, segment.base, names::TXNINDEX), &[0])?;
+    }
     let index = segment.index.unwritten(segment.base, segment.tip.index_entries);
     let times = segment.timeindex.unwritten(segment.base, segment.tip.time_entries);
     write_whole(disk, &names::segment_path(&files.dir, segment.base, names::INDEX), &index)?;

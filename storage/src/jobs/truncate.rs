@@ -120,7 +120,8 @@ fn write_epochs(disk: &dyn Disk, log: &Loaded) -> io::Result<()> {
 fn clear(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     remove_from(disk, dir, Offset::ZERO)?;
     for entry in disk.list(dir)? {
-        let suffixes = [names::SNAPSHOT, names::HOLE, names::LOST];
+        let suffixes =
+            [names::SNAPSHOT, names::HOLE, names::LOST, names::INDEX, names::TIMEINDEX, names::TXNINDEX];
         if suffixes.iter().any(|it| entry.name.ends_with(it)) || entry.name == names::LEADER_EPOCHS {
             disk.remove_file(&dir.join(&entry.name))?;
         }

@@ -46,14 +46,14 @@ impl ProducerEntry {
 
 impl Producers {
     /// What this state lacks of `replayed`, which is of the same offset and includes the batches from
-    /// `refilled` on. `trusts_earlier` is false if the log may lack the markers of earlier transactions.
+    /// `refilled` on. The log may lack the marker of a transaction that began before `trusted`.
     /// Producers that have expired at `now` stay absent.
     #[must_use]
     pub fn corrections(
         &self,
         replayed: &Self,
         refilled: Offset,
-        trusts_earlier: bool,
+        trusted: Offset,
         (now, expiration_ms): (Timestamp, i64),
     ) -> Vec<Correction> {
         let mut corrections = Vec::new();
@@ -61,7 +61,7 @@ impl Producers {
             let wrong = self.get(id).copied();
             let known_first = wrong.and_then(|it| it.txn_first);
             let txn_first = match entry.txn_first {
-                Some(first) if first < refilled && !trusts_earlier => known_first,
+                Some(first) if first < trusted => known_first,
                 first => first,
             };
             let is_newer = match wrong {

@@ -101,6 +101,24 @@ fn the_truncation_of_a_torn_tail_keeps_the_aborts_of_a_segment_without_indexes()
 }
 
 #[test]
+fn a_kill_during_the_rebuild_of_removed_indexes_loses_no_abort() {
+    let rules = options(&LogConfig::default(), false, Offset(5));
+    for operations in 0.. {
+        let disk = written("d1 a1 | d2 a2 | p");
+        let indexes = disk.files().into_keys().filter(|it| it.to_string_lossy().ends_with("index"));
+        indexes.for_each(|it| disk.remove_file(&it).unwrap());
+        disk.stop_after(operations);
+        let is_over = open_log(&disk, Path::new(DIR), &rules).is_ok();
+        disk.kill();
+        let log = log_of(open_log(&disk, Path::new(DIR), &rules).unwrap().0, &rules.config);
+        assert_eq!(aborted(&log), [(1, 0, 1), (2, 2, 3)], "{operations}");
+        if is_over {
+            break;
+        }
+    }
+}
+
+#[test]
 fn a_tiered_log_that_is_restarted_forgets_its_holes() {
     let disk = written("p | p");
     let tiering = Tiering { is_copying: true, local_retention_ms: -1, local_retention_bytes: -1 };
@@ -108,6 +126,7 @@ fn a_tiered_log_that_is_restarted_forgets_its_holes() {
     let rules = options(&config, true, Offset(2));
     let (before, _) = skip_hole(&disk, Path::new(DIR), Offset(2), Offset(5), &rules).unwrap();
     assert_eq!(before.holes.len(), 1);
+    disk.remove_file(&path(0, names::LOG)).unwrap();
     let snapshot = storage::snapshot::encode(&before.producers).into();
     let start = RemoteStart { log_start: Offset(0), epochs: before.epochs, snapshot };
     let (loaded, _) = restart_tiered_log(&disk, Path::new(DIR), Offset(50), &start, &rules).unwrap();
@@ -194,6 +213,21 @@ fn an_aborted_transaction_that_is_refilled_in_two_parts_keeps_its_first_offset()
         assert_eq!(aborted(&log), [(1, 1, 3)]);
     }
     assert_eq!(log.holes(), []);
+}
+
+#[test]
+fn a_repair_in_two_parts_keeps_an_abort_although_the_log_starts_inside_a_segment() {
+    let disk = written("p p d1 | p | a1 | p");
+    let parts = [3, 4].map(|base| disk.files()[&path(base, names::LOG)].clone());
+    [3, 4].into_iter().for_each(|base| disk.remove_file(&path(base, names::LOG)).unwrap());
+    let config = LogConfig::default();
+    let rules = OpenRules { log_start: Some(Offset(1)), ..options(&config, true, Offset(6)) };
+    let mut log = log_of(open_log(&disk, Path::new(DIR), &rules).unwrap().0, &config);
+    log.on_high_watermark(log.end());
+    for part in parts {
+        repair(&mut log, &disk, Refill::Partial, &part).unwrap();
+    }
+    assert_eq!((log.holes(), aborted(&log)), (&[][..], vec![(1, 2, 4)]));
 }
 
 /// A follower of `p d1 p | a1 | p | p` that has skipped the abort marker at 3, and that marker.

@@ -34,8 +34,6 @@ pub(super) struct Replay {
     unread: Vec<Range<Offset>>,
     /// The aborts in the last hole. They do not belong into a snapshot at its start.
     lost: Vec<AbortedTxn>,
-    /// Markers can be absent without a hole: after compaction, and below the log start.
-    may_lack_markers: bool,
 }
 
 impl Replay {
@@ -49,8 +47,7 @@ impl Replay {
         let is_partial = producers.is_none() && from > plan.log_start;
         let producers = producers.unwrap_or_else(|| Producers::new(from, plan.config.producers_max));
         let unread = Vec::from_iter(is_partial.then_some(plan.log_start..from));
-        let may_lack_markers = plan.config.has_gaps || from < plan.log_start;
-        let mut replay = Self { producers, aborted: Vec::new(), unread, lost: Vec::new(), may_lack_markers };
+        let mut replay = Self { producers, aborted: Vec::new(), unread, lost: Vec::new() };
         if let Some(previous) = previous {
             replay.read(disk, &plan.dir, previous, base)?;
             replay.aborted.clear();
@@ -116,7 +113,9 @@ impl Replay {
         out.lacks_snapshot = stored.is_none();
         match stored {
             Some(mut stored) => {
-                corrections = stored.corrections(&self.producers, from, !self.may_lack_markers, expiration);
+                // Markers can be absent without a hole: after compaction, and below the log start.
+                let trusted = if plan.config.has_gaps { from } else { from.min(plan.log_start) };
+                corrections = stored.corrections(&self.producers, from, trusted, expiration);
                 if !is_complete {
                     // The snapshot may know the markers that the replay could not read.
                     corrections.retain(|it| it.is_certain(&self.unread));
@@ -129,7 +128,7 @@ impl Replay {
                     self.producers = stored;
                 }
             }
-            None if is_complete && !self.may_lack_markers && at <= plan.segments.end => {
+            None if is_complete && !plan.config.has_gaps && at <= plan.segments.end => {
                 // The repair of the next segment will start from it.
                 save(disk, plan, at, &self.producers, out)?;
             }
