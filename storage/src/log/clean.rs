@@ -312,7 +312,10 @@ impl Log {
         let nexts = self.segments.iter().skip(1).map(|next| next.base);
         let cleanable = self.segments.iter().zip(nexts).take_while(|(segment, next)| {
             let is_young = rules.lag_ms_min > 0 && *next > dirty_from && segment.largest_timestamp().0 > aged;
-            segment.stage == Stage::Finished && *next <= stable && !is_young
+            // Without that hole, nothing would lead a follower to the log end.
+            let ends_in_hole =
+                *next == self.end && self.holes.last().is_some_and(|hole| hole.end == self.end);
+            segment.stage == Stage::Finished && *next <= stable && !is_young && !ends_in_hole
         });
         cleanable.count()
     }

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use protocol::{Now, Offset, Timestamp};
 
-use super::{Loaded, Log};
+use super::{Hole, HoleState, Loaded, Log};
 use crate::remote::RemoteLog;
 use crate::remote::retention::SLICE_COUNT;
 use crate::segment::Segment;
@@ -194,12 +194,19 @@ impl Log {
         if keep < 0 {
             return 0;
         }
+        let is_expired = |timestamp: Timestamp| now.wall.0.saturating_sub(timestamp.0) > keep;
+        // The records that a repair may yet refill can be as new as the segment after them.
+        let is_awaited = |hole: &&Hole| {
+            let next = self.segment_index(hole.end).map(|at| self.segments[at].largest_timestamp());
+            remote.is_none() && self.hole_state(hole) != HoleState::Lost && !next.is_none_or(is_expired)
+        };
+        let kept = self.holes.iter().find(is_awaited).map(|hole| hole.segment);
         self.delete_while(now, remote, |segment, next| {
             // KAFKA-20609: if a copied segment has a timestamp in the future, local retention uses the time
             // of its last append instead.
             let is_ahead = remote.is_some() && next.is_some() && segment.largest_timestamp() > now.wall;
             let timestamp = if is_ahead { segment.modified } else { segment.largest_timestamp() };
-            now.wall.0.saturating_sub(timestamp.0) > keep
+            is_expired(timestamp) && Some(segment.base) != kept
         })
     }
 

@@ -18,7 +18,7 @@ use sim::rig::records::{config, partition, uuid};
 use crate::accidents::{described, errors, remove, restart, segment};
 use crate::repair::{LOST, REPAIRED};
 use crate::resigning::reported;
-use crate::script::{Pair, batches, fetch, log, proposed, row, set, write};
+use crate::script::{Pair, batches, fetch, isr, log, proposed, row, set, write};
 
 const RESIGNS: &str = "the leader's repair keeps failing";
 const SETTINGS: [(&str, &str); 3] = [
@@ -267,6 +267,24 @@ fn with_corrupt(settings: &[(&'static str, &str)], offsets: &[usize]) -> Pair {
     let path = pair.one.path(&segment(0));
     pair.one.disk().rot(&path, |bytes| offsets.iter().for_each(|at| bytes[70 * at + 65] ^= 1));
     pair
+}
+
+#[test]
+fn retention_takes_a_hole_with_the_segment_before_it_only_once_its_records_have_expired_too() {
+    for (retention_ms, expected) in [("50000", "2@5 3@5 4@5"), ("1", "")] {
+        let segments: &[&[i64]] = &[&[0, 1], &[2], &[3], &[4]];
+        let mut pair = compacted(segments, segments);
+        pair.apply(&[set("cleanup.policy", "delete")]);
+        pair.disconnect();
+        pair.one.close();
+        [2, 3].into_iter().for_each(|base| remove(&pair.one, base));
+        pair.one.restart_after(Crash::Process);
+        pair.one.join();
+        pair.one.apply(&[isr(&[1, 2]), set("retention.ms", retention_ms)]);
+        pair.one.pass(3_000);
+        pair.pass(5_000);
+        assert_eq!(batches(&log(&pair.one)), expected);
+    }
 }
 
 /// Each hole costs a copy of the segment, whether the scrubber finds it or the repair does.

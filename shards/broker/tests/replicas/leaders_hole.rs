@@ -182,3 +182,18 @@ fn a_follower_joins_the_isr_at_a_lost_batch_that_ends_the_log() {
     pair.pass(1_000);
     assert_eq!(batches(&log(&pair.one)), "0@6 2@6");
 }
+
+#[test]
+fn compaction_keeps_a_lost_hole_that_ends_the_log_for_a_new_replica() {
+    let mut pair = Pair::new(&[("log.cleaner.backoff.ms", "100")]);
+    pair.apply(&[partition_in(6, 1, 0, &[2], &[2], 2), set("cleanup.policy", "compact")]);
+    write(&mut pair.two, "a a b");
+    pair.restart_two_cleanly();
+    pair.two.disk().rot(&pair.two.path("t-0/00000000000000000000.log"), |bytes| bytes.truncate(140));
+    row(&mut pair.two, &fetch(2));
+    pair.two.pass(30_000);
+    assert_ne!(pair.two.lines(LOST), 0);
+    reassign(&mut pair, 7, &[1, 2]);
+    pair.pass(5_000);
+    assert!(proposed(&mut pair.two).is_some(), "it has all that there is");
+}

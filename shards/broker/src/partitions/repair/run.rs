@@ -319,11 +319,13 @@ impl Partitions {
                     Stage::Writing
                 };
                 if must_checkpoint {
-                    let mut entries = CheckpointEntries::of(run.dir);
+                    // The log may have moved since the run began.
+                    let dir = partition.dir;
+                    let mut entries = CheckpointEntries::of(dir);
                     entries.open(partition);
                     entries
                         .notify_partition_when_durable(self.core, self.begin(node, key, Operation::Repair));
-                    node.send(self.identity.dir_owner(run.dir), Mesh::CheckpointRequest(Box::new(entries)));
+                    node.send(self.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
                     run.in_flight = Some(InFlight::Operation);
                 }
             }
