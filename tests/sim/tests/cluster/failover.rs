@@ -40,7 +40,7 @@ impl Scene {
         let mut plan = Plan::with_layouts(seed, FaultProfile::Rough, &[layout]);
         for node in &mut plan.nodes {
             let is_tuning = |key: &str| {
-                ["broker.", "replica.", "leader.", "controller.quorum.fetch.", "metadata."]
+                ["broker.", "replica.", "leader.", "controller.quorum.fetch.", "metadata.", "log.flush."]
                     .iter()
                     .any(|it| key.starts_with(it))
             };
@@ -227,7 +227,7 @@ fn seeded_isrs_keep_their_minimum_size_despite_slow_brokers() {
     check(1, |seed| {
         let mut scene = Scene::new(seed, ONE_CONTROLLER, 1, &[]);
         let replicas = scene.partition(0).replicas;
-        scene.stutter(node(replicas[1]), 4_500);
+        scene.stutter(node(replicas[1]), 5_000);
         scene.stutter(node(replicas[2]), 4_000);
         assert_eq!(scene.partition(0).isr, [replicas[0], replicas[2]]);
         // The probation gives way when the ISR needs the broker.
