@@ -90,10 +90,11 @@ impl Log {
                 earlier.enumerate().all(|(count, it)| count < SLICE_COUNT && is_old(it.max_timestamp))
             });
         let (mut start, mut left_bytes) = (self.log_start, self.size_bytes() as i64);
+        let kept = self.awaiting_refill(is_old);
         for (segment, next) in self.segments.iter().zip(self.segments.iter().skip(1)) {
             left_bytes -= i64::from(segment.written.size);
-            let is_due =
-                (0..=left_bytes).contains(&keep_bytes) || (is_first && is_old(segment.largest_timestamp()));
+            let is_expired = is_first && is_old(segment.largest_timestamp()) && Some(segment.base) != kept;
+            let is_due = (0..=left_bytes).contains(&keep_bytes) || is_expired;
             if !is_due || next.base > self.high_watermark {
                 break;
             }
@@ -195,12 +196,7 @@ impl Log {
             return 0;
         }
         let is_expired = |timestamp: Timestamp| now.wall.0.saturating_sub(timestamp.0) > keep;
-        // The records that a repair may yet refill can be as new as the segment after them.
-        let is_awaited = |hole: &&Hole| {
-            let next = self.segment_index(hole.end).map(|at| self.segments[at].largest_timestamp());
-            remote.is_none() && self.hole_state(hole) != HoleState::Lost && !next.is_none_or(is_expired)
-        };
-        let kept = self.holes.iter().find(is_awaited).map(|hole| hole.segment);
+        let kept = self.awaiting_refill(is_expired).filter(|_| remote.is_none());
         self.delete_while(now, remote, |segment, next| {
             // KAFKA-20609: if a copied segment has a timestamp in the future, local retention uses the time
             // of its last append instead.
@@ -208,6 +204,16 @@ impl Log {
             let timestamp = if is_ahead { segment.modified } else { segment.largest_timestamp() };
             is_expired(timestamp) && Some(segment.base) != kept
         })
+    }
+
+    /// The base offset of the first segment with a hole whose records a repair may yet refill, and which may
+    /// not have expired: they can be as new as the segment after them.
+    fn awaiting_refill(&self, is_expired: impl Fn(Timestamp) -> bool) -> Option<Offset> {
+        let is_awaited = |hole: &&Hole| {
+            let next = self.segment_index(hole.end).map(|at| self.segments[at].largest_timestamp());
+            self.hole_state(hole) != HoleState::Lost && !next.is_none_or(&is_expired)
+        };
+        self.holes.iter().find(is_awaited).map(|hole| hole.segment)
     }
 
     /// Deletes the oldest segments while `due`, given a segment and the next base offset, returns true. With

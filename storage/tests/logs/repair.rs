@@ -119,6 +119,23 @@ fn a_kill_during_the_rebuild_of_removed_indexes_loses_no_abort() {
 }
 
 #[test]
+fn the_total_retention_of_a_tiered_log_waits_for_the_segment_after_a_hole() {
+    let disk = written("p | d1 | c1 | d2 | c2");
+    disk.remove_file(&path(1, names::LOG)).unwrap();
+    let tiering = Tiering { is_copying: true, local_retention_ms: -1, local_retention_bytes: -1 };
+    let config = LogConfig { tiering: Some(tiering), retention_ms: 1_000, ..LogConfig::default() };
+    let rules = options(&config, true, Offset(5));
+    let mut loaded = open_log(&disk, Path::new(DIR), &rules).unwrap().0;
+    for (segment, at) in loaded.segments.iter_mut().zip([1_000, 5_000, 9_000]) {
+        segment.tip.max_timestamp = Timestamp(at);
+    }
+    let mut log = log_of(loaded, &config);
+    log.on_high_watermark(log.end());
+    let starts = [3_000, 7_000].map(|at| log.start_by_total_retention(now(at), None));
+    assert_eq!(starts, [None, Some(Offset(3))]);
+}
+
+#[test]
 fn a_tiered_log_that_is_restarted_forgets_its_holes() {
     let disk = written("p | p");
     let tiering = Tiering { is_copying: true, local_retention_ms: -1, local_retention_bytes: -1 };
