@@ -18,13 +18,14 @@ use protocol::Offset;
 
 use super::check::read_txnindex;
 use super::open::{Effort, Files, OpenRules, Segments};
-use super::perform::ignore_missing;
+use super::perform::{ignore_missing, write_snapshot_unless_full};
 use super::recover::{ReplayBatch, walk_headers};
 use super::refill::{Edge, refill};
 use crate::file::Disk;
 use crate::names;
 use crate::producers::Producers;
 use crate::snapshot;
+use crate::work::Piece;
 
 /// Producers at the log end.
 pub(super) struct Replayed {
@@ -128,6 +129,16 @@ fn replay(
         let own_holes = || holes.iter().filter(|hole| hole.segment == base && hole.end > start);
         if base >= bases.end || (opened.end <= start && own_holes().next().is_none()) {
             continue;
+        }
+        // Once local retention has deleted the earlier segments, only this snapshot tells another recovery
+        // which transactions the segment's markers end. A kill may have come before it was written.
+        if base > start
+            && !files.snapshots.contains(&base)
+            && !holes.iter().any(|hole| hole.from < base && hole.end > start)
+            && producers.iter().any(|(_, entry)| entry.txn_first.is_some())
+        {
+            let path = names::segment_path(&files.dir, base, names::SNAPSHOT);
+            write_snapshot_unless_full(disk, &Piece { path, at: 0, bytes: snapshot::encode(producers) })?;
         }
         // Only the old `.txnindex` still records the abort markers in holes.
         let old = match holes.is_empty() {

@@ -118,6 +118,18 @@ fn a_kill_during_the_rebuild_of_removed_indexes_loses_no_abort() {
     }
 }
 
+/// A kill has left no snapshot at the last roll. Local retention then deletes the transaction's records.
+#[test]
+fn a_second_recovery_keeps_the_abort_of_a_transaction_that_began_in_a_deleted_segment() {
+    let disk = written("p d1 | p");
+    disk.remove_file(&path(2, names::SNAPSHOT)).unwrap();
+    write(&mut recover(&disk), &disk, "a1 | p");
+    for suffix in [names::LOG, names::INDEX, names::TIMEINDEX] {
+        disk.remove_file(&path(0, suffix)).unwrap();
+    }
+    assert_eq!(aborted(&recover(&disk)), [(1, 1, 3)]);
+}
+
 #[test]
 fn the_total_retention_of_a_tiered_log_waits_for_the_segment_after_a_hole() {
     let disk = written("p | d1 | c1 | d2 | c2");
