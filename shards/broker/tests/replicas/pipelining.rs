@@ -327,6 +327,18 @@ fn held_produces_fail_after_two_seconds_or_without_a_leader() {
     assert_eq!(responses(&mut rig, &sent), FAILED);
 }
 
+/// The producer may yet hear of broker 2, which lacks the batches and would reject the next as out of order.
+#[test]
+fn held_produces_fail_when_the_successor_is_replaced_too() {
+    for (leader, expected) in [(2, ""), (3, "6@-1 6@-1 6@-1")] {
+        let (mut rig, sent) = replaced(30_000);
+        rig.pass(20);
+        rig.apply(&[partition_in(7, 1, 0, &ALL, &ALL, leader)]);
+        rig.pass(20);
+        assert_eq!(responses(&mut rig, &sent), expected);
+    }
+}
+
 #[test]
 fn a_held_produce_fails_at_its_own_timeout_while_others_may_wait_longer() {
     let mut rig = broker_of(1, Shape::with(&[]), &ALL, 1);

@@ -48,6 +48,8 @@ struct Held {
     produces: Vec<HeldProduce>,
     /// For the batches that are not acknowledged.
     error: ErrorCode,
+    /// The first other broker that has led since.
+    successor: Option<BrokerId>,
 }
 
 struct HeldProduce {
@@ -115,11 +117,12 @@ impl Partition {
                     queue.push_back(produce);
                     continue;
                 };
-                let held = all.partitions.entry(self.key).or_insert(Held { produces: Vec::new(), error });
+                let empty = Held { produces: Vec::new(), error, successor: None };
+                let held = all.partitions.entry(self.key).or_insert(empty);
                 let stored_by =
                     self.isr.followers.iter().filter(|it| produce.end <= it.end).map(|it| it.id).collect();
                 held.produces.push(HeldProduce { produce, epoch, stored_by });
-                held.error = error;
+                (held.error, held.successor) = (error, None);
                 all.check_at = Some(Mono(0));
             }
         }
@@ -138,8 +141,14 @@ impl Partitions {
         let mut queries = Vec::new();
         for key in Vec::from_iter(self.replication.held.partitions.keys().copied()) {
             let Some(held) = self.replication.held.partitions.get_mut(&key) else { continue };
+            let image = node.image.partition(key.topic, key.partition).filter(|it| it.has_leader());
+            let leader = image.map(|it| it.leader).filter(|it| *it != own);
+            // The producer may yet hear of the first successor. If that lacks an acknowledged batch, it
+            // rejects the next one as out of order.
+            let is_passed_on = leader.is_some_and(|it| *held.successor.get_or_insert(it) != it);
             for HeldProduce { produce, .. } in &mut held.produces {
-                produce.deadline = produce.deadline.min(now.after_ms(HOLD_MS_MAX));
+                let hold_ms = if is_passed_on && produce.acks != Acks::Leader { 0 } else { HOLD_MS_MAX };
+                produce.deadline = produce.deadline.min(now.after_ms(hold_ms));
             }
             let epoch = held.produces[0].epoch;
             // This broker may have been elected again.
