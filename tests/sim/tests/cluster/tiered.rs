@@ -241,6 +241,15 @@ fn the_last_known_leader_returns_after_a_power_loss() {
     assert!(run_plan(rough_plan(70_654_085_222_237)).marks.contains_key("an election from neither"));
 }
 
+/// A held Produce outlasts two leaders, a segment is recovered twice, and a reassignment is cancelled while
+/// no replica is online.
+#[test]
+fn rare_changes_of_leader_and_repeated_crashes_keep_the_invariants() {
+    for seed in [248_680_356_226_152, 248_680_356_226_271, 248_680_356_226_350] {
+        assert!(run_plan(rough_plan(seed)).marks.contains_key("local segments are deleted"));
+    }
+}
+
 /// The store heals during a slow request in one seed, and during a long retry backoff in the other.
 #[test]
 fn a_backlog_is_copied_after_the_store_heals() {

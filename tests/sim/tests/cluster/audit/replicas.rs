@@ -477,11 +477,11 @@ impl Audit {
         }
         for (topic, partition, state) in self.image.partitions() {
             let is_alive = |id| self.image.brokers.get(id).is_some_and(|broker| !broker.fenced);
-            let is_valid = state
-                .isr
-                .iter()
-                .all(|id| is_alive(id) && state.replicas.contains(id) && !state.elr.contains(id))
-                && (!state.has_leader() || state.isr.contains(&state.leader))
+            // As in Kafka, a cancelled reassignment puts the first replica into an empty ISR, fenced or not.
+            let is_reverted = !state.has_leader() && state.isr[..] == state.replicas[..1];
+            let is_valid = state.isr.iter().all(|id| {
+                (is_alive(id) || is_reverted) && state.replicas.contains(id) && !state.elr.contains(id)
+            }) && (!state.has_leader() || state.isr.contains(&state.leader))
                 && (state.isr.len() < self.min_isr || state.elr.is_empty());
             assert!(is_valid, "P5 an ISR that cannot be: {}-{partition} {}", topic.name, describe(state));
             self.check_candidates(hosts, PartitionKey { topic: topic.id, partition });
