@@ -12,7 +12,7 @@ use protocol::{Now, Offset, Timestamp};
 use super::{Hole, HoleState, Loaded, Log};
 use crate::remote::RemoteLog;
 use crate::remote::retention::SLICE_COUNT;
-use crate::segment::Segment;
+use crate::segment::{Segment, Stage};
 use crate::work::{DeleteSegments, Piece, Work};
 use crate::{names, snapshot};
 
@@ -253,7 +253,7 @@ impl Log {
         }
         // A new follower starts from the remote segment that ends at the local log start offset.
         while let Some((remote, left)) = remote.zip(self.segments.get(count)).filter(|_| count > 0)
-            && !self.is_copied(remote, left.base.plus(-1)..left.base)
+            && (!self.is_copied(remote, left.base.plus(-1)..left.base) || self.awaits_snapshot(count))
         {
             count -= 1;
         }
@@ -292,6 +292,15 @@ impl Log {
         self.cached_locations.retain(|location| location.segment.base >= first);
         self.cleared_holes.retain(|(file, _)| file.base >= first);
         count
+    }
+
+    /// Whether a transaction is open at the base of the segment at index `at`, and the snapshot there is not
+    /// written yet. Deleting the segment before it would cancel that, and a recovery would miss the abort.
+    fn awaits_snapshot(&self, at: usize) -> bool {
+        let base = self.segments[at].base;
+        self.segments[at - 1].stage != Stage::Finished
+            && (self.producers.first_unstable().is_some_and(|first| first < base)
+                || self.aborted(base, base).any(|txn| txn.first < base))
     }
 
     pub(super) fn move_log_start(&mut self, offset: Offset) -> bool {

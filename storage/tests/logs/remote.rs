@@ -43,7 +43,7 @@ fn update(number: u128, state: SegmentState) -> Change {
 }
 
 /// Finished segments, numbered from 0: the last offset of each, and where its epochs start.
-fn copied(segments: &[(i64, &[(i32, i64)])]) -> RemoteLog {
+pub fn copied(segments: &[(i64, &[(i32, i64)])]) -> RemoteLog {
     let mut log = RemoteLog::default();
     for (number, (last, entries)) in (0..).zip(segments) {
         log.apply(Change::Add(segment(number, *last, entries)));

@@ -16,6 +16,7 @@ use storage::lookup::Outcome;
 use storage::producers::Origin;
 use storage::{Disk, Log, LogConfig, OpenMode, names};
 
+use crate::remote::copied;
 use crate::support::mem::MemDisk;
 use crate::support::{
     batch, begin_repair, fresh, log_of, now, options, perform, read_all, repair, write_repair,
@@ -128,6 +129,24 @@ fn a_second_recovery_keeps_the_abort_of_a_transaction_that_began_in_a_deleted_se
         disk.remove_file(&path(0, suffix)).unwrap();
     }
     assert_eq!(aborted(&recover(&disk)), [(1, 1, 3)]);
+}
+
+/// A follower's disk is behind, and its leader has copied the segment.
+#[test]
+fn local_retention_waits_for_the_snapshot_after_a_segment_only_if_a_transaction_is_open_there() {
+    let tiering = Tiering { is_copying: true, local_retention_ms: -1, local_retention_bytes: 1 };
+    let config = LogConfig { tiering: Some(tiering), ..LogConfig::default() };
+    let remote = copied(&[(1, &[(0, 0)])]);
+    for (before, after, counts) in [("p d1", "p", [0, 1]), ("p d1", "a1", [0, 1]), ("d1 a1", "d1", [1, 0])] {
+        let disk = MemDisk::default();
+        let mut log = fresh(&disk, &config);
+        write(&mut log, &disk, before);
+        assert!(log.roll(now(1_000_000)));
+        write(&mut log, &disk, after);
+        let first = log.delete_copied_segments(now(1_000_000), &remote).by_size;
+        perform(&mut log, &disk).unwrap();
+        assert_eq!([first, log.delete_copied_segments(now(1_000_000), &remote).by_size], counts, "{before}");
+    }
 }
 
 #[test]
