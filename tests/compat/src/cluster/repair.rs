@@ -2,6 +2,7 @@
 
 use super::keyed::KeyedTopic;
 use it::cluster::{Cluster, wait_until};
+use protocol::Offset;
 use std::os::unix::fs::FileExt;
 
 const TOPIC: &str = "compacted";
@@ -31,9 +32,9 @@ pub fn repair_from_kafka(cluster: &Cluster, [leader, kafka, follower]: [i32; 3])
             .all(|(id, count)| cluster[*id].times_logged("repaired corrupt batches") == *count)
     });
     for id in [leader, follower] {
-        wait_until("no deleted key is back", || {
-            topic.keys(id).is_some_and(|it| it.trim_end_matches('z') == "ja")
-        });
+        // The replica keeps its batches after the hole, so its only `k` is the tombstone.
+        let keys = |from| Some(topic.read(id, Offset(from))?.0.trim_end_matches('z').to_owned());
+        wait_until("no deleted key is back", || [0, 2].map(keys) == ["jka", "ka"].map(|it| Some(it.into())));
     }
     cluster.wait_for(TOPIC, "nothing has changed", |it| it.isr.len() == 3 && it.leader == leader);
 }
