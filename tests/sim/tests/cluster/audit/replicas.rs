@@ -478,7 +478,9 @@ impl Audit {
         for (topic, partition, state) in self.image.partitions() {
             let is_alive = |id| self.image.brokers.get(id).is_some_and(|broker| !broker.fenced);
             // As in Kafka, a cancelled reassignment puts the first replica into an empty ISR, fenced or not.
-            let is_reverted = !state.has_leader() && state.isr[..] == state.replicas[..1];
+            // That is rejected unless the topic allows unclean elections.
+            let is_reverted =
+                &*topic.name == LOOSE && !state.has_leader() && state.isr[..] == state.replicas[..1];
             let is_valid = state.isr.iter().all(|id| {
                 (is_alive(id) || is_reverted) && state.replicas.contains(id) && !state.elr.contains(id)
             }) && (!state.has_leader() || state.isr.contains(&state.leader))
