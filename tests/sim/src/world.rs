@@ -178,7 +178,9 @@ impl World {
             partition_bytes_max: 1 << 20,
         };
         self.add_client(Box::new(Consumer::new(all)));
-        self.until("everything is read", |world| world.is_ready() && world.are_idle());
+        self.until("everything is read", |world| {
+            world.is_ready() && world.are_idle() && !is_between_names(&world.stage.disk.files())
+        });
         self.audit();
         self.stop();
         self.until("the node has stopped", |world| world.stage.node.is_none());

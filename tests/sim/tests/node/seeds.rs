@@ -8,8 +8,20 @@ const COUNT: u64 = 8;
 /// failed sync, a timestamp lookup that stopped at a hole, a move during shutdown, errors in the model, a
 /// rollback beside retention, and a power loss that a start on a full disk forgot. Their meaning changes with
 /// the simulator, but they are cheap to keep.
-const FOUND: [u64; 11] =
-    [232, 360, 729, 1295, 1324, 1670, 1704, 4761, 222_443_936_007_740, 241_318_778_181_713, 88_001_269];
+const FOUND: [u64; 12] = [
+    232,
+    360,
+    729,
+    1295,
+    1324,
+    1670,
+    1704,
+    4761,
+    222_443_936_007_740,
+    241_318_778_181_713,
+    88_001_269,
+    280_302_082_670_427,
+];
 
 #[test]
 fn seeded_nodes_keep_their_invariants() {
