@@ -13,10 +13,13 @@ mod garbage;
 mod headers;
 mod log;
 mod quick_open;
+mod recovery;
 mod remote;
 mod repair;
 mod resend;
 mod rollback;
+mod script;
 #[path = "../support/mod.rs"]
 mod support;
+mod tiered;
 mod transactions;

@@ -1,76 +1,26 @@
 //! Transactions, producers and searches in a log with a hole, before, while and after the hole is refilled.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use protocol::{Offset, Rng, Timestamp, Uuid};
 use storage::batch::Header;
-use storage::config::Tiering;
 use storage::jobs::future::FutureReplica;
 use storage::jobs::missing::{self, Finding};
 use storage::jobs::open::{OpenRules, open_log};
 use storage::jobs::perform::run_lookup;
-use storage::jobs::truncate::{RemoteStart, restart_tiered_log, skip_hole};
+use storage::jobs::truncate::skip_hole;
 use storage::log::TimestampSearch;
 use storage::log::repair::{Correcting, Refill};
 use storage::lookup::Outcome;
 use storage::producers::Origin;
 use storage::{Disk, Log, LogConfig, OpenMode, names};
 
-use crate::remote::copied;
+use crate::script::{DIR, path, recover, rot, write, written};
 use crate::support::mem::MemDisk;
 use crate::support::{
     batch, begin_repair, fresh, log_of, now, options, perform, read_all, repair, write_repair,
 };
-use crate::transactions::{aborted, append, data, marker};
-
-const DIR: &str = "/data/t-0";
-
-/// `d1`, `c1` and `a1` are a record, a commit and an abort of producer 1. `p` is a plain record; `|` rolls.
-fn write(log: &mut Log, disk: &MemDisk, script: &str) {
-    for word in script.split(' ') {
-        let batch = match word.as_bytes() {
-            b"|" => {
-                assert!(log.roll(now(1_000_000)));
-                perform(log, disk).unwrap();
-                continue;
-            }
-            [b'd', id] => data(i64::from(id - b'0'), 0, 0, 1, true),
-            [kind, id] => marker(i64::from(id - b'0'), 0, *kind == b'c'),
-            _ => batch(1, 5, 900_000),
-        };
-        append(log, disk, Origin::Coordinator, batch).unwrap();
-    }
-}
-
-fn written(script: &str) -> MemDisk {
-    let disk = MemDisk::default();
-    write(&mut fresh(&disk, &LogConfig::default()), &disk, script);
-    disk
-}
-
-fn path(base: i64, suffix: &str) -> PathBuf {
-    names::segment_path(Path::new(DIR), Offset(base), suffix)
-}
-
-/// Corrupts the second batch of a segment, and returns it as it was.
-fn rot(disk: &MemDisk, base: i64) -> Vec<u8> {
-    let mut bytes = disk.files()[&path(base, names::LOG)].clone();
-    let from = Header::parse(&bytes).unwrap().size as usize;
-    let end = from + Header::parse(&bytes[from..]).unwrap().size as usize;
-    let intact = bytes[from..end].to_vec();
-    bytes[end - 1] ^= 1;
-    disk.put(&path(base, names::LOG), bytes);
-    intact
-}
-
-/// Opens the log after a kill, and recovers all of its segments.
-fn recover(disk: &MemDisk) -> Log {
-    let config = LogConfig::default();
-    let rules = OpenRules { holes_above_recovery_point: true, ..options(&config, false, Offset(0)) };
-    let mut log = log_of(open_log(disk, Path::new(DIR), &rules).unwrap().0, &config);
-    log.on_high_watermark(log.end());
-    log
-}
+use crate::transactions::{aborted, append, data};
 
 #[test]
 fn a_commit_marker_in_a_hole_changes_no_abort_of_a_later_segment() {
@@ -82,118 +32,6 @@ fn a_commit_marker_in_a_hole_changes_no_abort_of_a_later_segment() {
         repair(&mut log, &disk, Refill::Exact, &commit).unwrap();
         assert_eq!(aborted(&log), expected, "{script}");
     }
-}
-
-#[test]
-fn the_truncation_of_a_torn_tail_keeps_the_aborts_of_a_segment_without_indexes() {
-    let disk = written("d1 a1 | p | p p p");
-    for suffix in [names::INDEX, names::TIMEINDEX, names::TXNINDEX] {
-        disk.remove_file(&path(0, suffix)).unwrap();
-    }
-    rot(&disk, 3);
-    let config = LogConfig::default();
-    let (synced, holes_above_recovery_point) = (Offset(3), true);
-    let rules =
-        OpenRules { holes_above_recovery_point, torn_from: Some(synced), ..options(&config, false, synced) };
-    for _ in 0..2 {
-        let log = log_of(open_log(&disk, Path::new(DIR), &rules).unwrap().0, &config);
-        assert_eq!((log.end(), aborted(&log)), (Offset(4), vec![(1, 0, 1)]));
-    }
-}
-
-#[test]
-fn a_kill_during_the_rebuild_of_removed_indexes_loses_no_abort() {
-    let rules = options(&LogConfig::default(), false, Offset(5));
-    for operations in 0.. {
-        let disk = written("d1 a1 | d2 a2 | p");
-        let indexes = disk.files().into_keys().filter(|it| it.to_string_lossy().ends_with("index"));
-        indexes.for_each(|it| disk.remove_file(&it).unwrap());
-        disk.stop_after(operations);
-        let is_over = open_log(&disk, Path::new(DIR), &rules).is_ok();
-        disk.kill();
-        let log = log_of(open_log(&disk, Path::new(DIR), &rules).unwrap().0, &rules.config);
-        assert_eq!(aborted(&log), [(1, 0, 1), (2, 2, 3)], "{operations}");
-        if is_over {
-            break;
-        }
-    }
-}
-
-/// A kill has left no snapshot at the last roll. Local retention then deletes the transaction's records.
-#[test]
-fn a_second_recovery_keeps_the_abort_of_a_transaction_that_began_in_a_deleted_segment() {
-    let disk = written("p d1 | p");
-    disk.remove_file(&path(2, names::SNAPSHOT)).unwrap();
-    write(&mut recover(&disk), &disk, "a1 | p");
-    for suffix in [names::LOG, names::INDEX, names::TIMEINDEX] {
-        disk.remove_file(&path(0, suffix)).unwrap();
-    }
-    assert_eq!(aborted(&recover(&disk)), [(1, 1, 3)]);
-}
-
-/// A follower's disk is behind, and its leader has copied the segment.
-#[test]
-fn local_retention_waits_for_the_snapshot_after_a_segment_only_if_a_transaction_is_open_there() {
-    let tiering = Tiering { is_copying: true, local_retention_ms: -1, local_retention_bytes: 1 };
-    let config = LogConfig { tiering: Some(tiering), ..LogConfig::default() };
-    let remote = copied(&[(1, &[(0, 0)])]);
-    for (before, after, counts) in [("p d1", "p", [0, 1]), ("p d1", "a1", [0, 1]), ("d1 a1", "d1", [1, 0])] {
-        let disk = MemDisk::default();
-        let mut log = fresh(&disk, &config);
-        write(&mut log, &disk, before);
-        assert!(log.roll(now(1_000_000)));
-        write(&mut log, &disk, after);
-        let first = log.delete_copied_segments(now(1_000_000), &remote).by_size;
-        perform(&mut log, &disk).unwrap();
-        assert_eq!([first, log.delete_copied_segments(now(1_000_000), &remote).by_size], counts, "{before}");
-    }
-}
-
-#[test]
-fn the_total_retention_of_a_tiered_log_waits_for_the_segment_after_a_hole() {
-    let disk = written("p | d1 | c1 | d2 | c2");
-    disk.remove_file(&path(1, names::LOG)).unwrap();
-    let tiering = Tiering { is_copying: true, local_retention_ms: -1, local_retention_bytes: -1 };
-    let config = LogConfig { tiering: Some(tiering), retention_ms: 1_000, ..LogConfig::default() };
-    let rules = options(&config, true, Offset(5));
-    let mut loaded = open_log(&disk, Path::new(DIR), &rules).unwrap().0;
-    for (segment, at) in loaded.segments.iter_mut().zip([1_000, 5_000, 9_000]) {
-        segment.tip.max_timestamp = Timestamp(at);
-    }
-    let mut log = log_of(loaded, &config);
-    log.on_high_watermark(log.end());
-    let starts = [3_000, 7_000].map(|at| log.start_by_total_retention(now(at), None));
-    assert_eq!(starts, [None, Some(Offset(3))]);
-}
-
-#[test]
-fn a_tiered_log_that_is_restarted_forgets_its_holes() {
-    let disk = written("p | p");
-    let tiering = Tiering { is_copying: true, local_retention_ms: -1, local_retention_bytes: -1 };
-    let config = LogConfig { tiering: Some(tiering), ..LogConfig::default() };
-    let rules = options(&config, true, Offset(2));
-    let (before, _) = skip_hole(&disk, Path::new(DIR), Offset(2), Offset(5), &rules).unwrap();
-    assert_eq!(before.holes.len(), 1);
-    disk.remove_file(&path(0, names::LOG)).unwrap();
-    let snapshot = storage::snapshot::encode(&before.producers).into();
-    let start = RemoteStart { log_start: Offset(0), epochs: before.epochs, snapshot };
-    let (loaded, _) = restart_tiered_log(&disk, Path::new(DIR), Offset(50), &start, &rules).unwrap();
-    let log = log_of(loaded, &config);
-    assert_eq!((log.local_start(), log.holes()), (Offset(50), &[][..]));
-}
-
-#[test]
-fn recovery_replays_a_run_of_corrupt_snapshots_once() {
-    let pages = |count: i64| {
-        let disk = written(&("d1 a1 | ".repeat(count as usize + 1) + "p"));
-        (1..=count).for_each(|at| disk.put(&path(2 * at, names::SNAPSHOT), vec![7; 50]));
-        let before = disk.read_pages();
-        let log = recover(&disk);
-        assert_eq!(aborted(&log), Vec::from_iter((0..=count).map(|at| (1, 2 * at, 2 * at + 1))));
-        disk.read_pages() - before
-    };
-    let [few, many] = [20, 80].map(pages);
-    assert!(many < 5 * few, "{few} pages, then {many}");
 }
 
 #[test]
