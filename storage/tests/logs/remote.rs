@@ -82,10 +82,14 @@ fn start_by_size(
     }
 }
 
+pub fn tiered(local_retention_bytes: i64) -> LogConfig {
+    let tiering = Tiering { is_copying: true, local_retention_ms: -1, local_retention_bytes };
+    LogConfig { tiering: Some(tiering), ..LogConfig::default() }
+}
+
 /// An empty local log at `local_start` that has lost its leader epochs.
 fn offloaded(local_start: i64) -> Log {
-    let tiering = Tiering { is_copying: true, local_retention_ms: -1, local_retention_bytes: -1 };
-    let config = LogConfig { tiering: Some(tiering), ..LogConfig::default() };
+    let config = tiered(-1);
     let now = Now { mono: Mono(0), wall: Timestamp(0) };
     let mut loaded = Loaded::empty("/data/t-0".into(), Offset(local_start), &config, now.wall);
     loaded.log_start = Offset::ZERO;

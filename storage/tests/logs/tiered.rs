@@ -3,20 +3,14 @@
 use std::path::Path;
 
 use protocol::{Offset, Timestamp};
-use storage::config::Tiering;
 use storage::jobs::open::open_log;
 use storage::jobs::truncate::{RemoteStart, restart_tiered_log, skip_hole};
 use storage::{Disk, LogConfig, names};
 
-use crate::remote::copied;
+use crate::remote::{copied, tiered};
 use crate::script::{DIR, path, write, written};
 use crate::support::mem::MemDisk;
 use crate::support::{fresh, log_of, now, options, perform};
-
-fn tiered(local_retention_bytes: i64) -> LogConfig {
-    let tiering = Tiering { is_copying: true, local_retention_ms: -1, local_retention_bytes };
-    LogConfig { tiering: Some(tiering), ..LogConfig::default() }
-}
 
 /// A follower's disk is behind, and its leader has copied the segment.
 #[test]
