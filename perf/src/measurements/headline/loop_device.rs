@@ -17,7 +17,9 @@ pub(crate) struct LoopDevice {
     pub dir: PathBuf,
 }
 
-const IMAGE_SIZE: u64 = 10 << 30;
+/// Saturated replicas write several GB between two retention checks. Until a rolled segment is synced, XFS
+/// also reserves about its size again.
+const IMAGE_SIZE: u64 = 24 << 30;
 /// The inode tables and the journal are written now, and not by a kernel thread during the measurement.
 const EXT4_OPTIONS: [&str; 6] =
     ["-O", "has_journal", "-N", "16384", "-E", "lazy_itable_init=0,lazy_journal_init=0"];
