@@ -243,10 +243,22 @@ fn of_partitions(degraded: &Degraded<'_>, brokers: &BTreeMap<i32, Broker>) -> Ve
             })
             .collect();
         let plural = if partitions.len() == 1 { "" } else { "s" };
-        let causes: Vec<String> = missing
+        let known: BTreeMap<i32, Option<String>> = missing
             .into_iter()
-            .filter_map(|id| Some(why_missing(id, brokers.get(&id)?, &throttles(id, degraded, brokers))))
+            .filter_map(|id| Some((id, why_missing(brokers.get(&id)?, &throttles(id, degraded, brokers)))))
             .collect();
+        let is_unexplained = |id: &i32| known.get(id) == Some(&None);
+        let is_alone = |it: &Partition| {
+            it.isr == [it.leader] && it.replicas.iter().any(|id| *id != it.leader && is_unexplained(id))
+        };
+        let leaders = BTreeSet::from_iter(partitions.iter().filter(|it| is_alone(it.1)).map(|it| it.1.leader));
+        let of_leaders = leaders.iter().map(|id| {
+            format!("No follower keeps up with leader {id}: check its network, and that other brokers can reach it.")
+        });
+        let lagging = "runs, but its replicas are not in sync: it is catching up, slow or out of disk space";
+        let of_followers =
+            known.iter().map(|(id, why)| format!("Broker {id} {}.", why.as_deref().unwrap_or(lagging)));
+        let causes = Vec::from_iter(of_leaders.chain(of_followers));
         Problem {
             severity,
             kind,
@@ -275,7 +287,8 @@ fn throttles(id: i32, degraded: &Degraded<'_>, brokers: &BTreeMap<i32, Broker>) 
     found.into_iter().collect()
 }
 
-fn why_missing(id: i32, broker: &Broker, throttles: &[String]) -> String {
+/// `None` if nothing is known to be wrong with the broker.
+fn why_missing(broker: &Broker, throttles: &[String]) -> Option<String> {
     let why = match broker.state {
         State::Fenced => "is down",
         State::Unreachable(_) => "is unreachable",
@@ -288,9 +301,9 @@ fn why_missing(id: i32, broker: &Broker, throttles: &[String]) -> String {
              `corelog reassign-partitions --verify` or `corelog configs`",
             throttles.join(", ")
         ),
-        State::Up => "runs, but its replicas are not in sync: it is catching up, slow or out of disk space",
+        State::Up => return None,
     };
-    format!("Broker {id} {why}.")
+    Some(why.to_owned())
 }
 
 #[cfg(test)]
@@ -370,6 +383,21 @@ mod tests {
             let cause = of_partitions(&degraded, &brokers).remove(0).cause;
             assert!(cause.contains(expected), "{cause}");
         }
+    }
+
+    #[test]
+    fn leader_is_named_if_none_of_its_running_followers_is_in_sync() {
+        let is_named = |isr: &[i32], fenced: &[i32]| {
+            let state = |id| if fenced.contains(&id) { State::Fenced } else { State::Up };
+            let brokers = [1, 2, 3].map(|id| (id, Broker { state: state(id), ..Broker::default() })).into();
+            let (replicas, isr) = (vec![1, 2, 3], isr.to_vec());
+            let partition = Partition { index: 0, error_code: 0, leader: 1, leader_epoch: 0, replicas, isr };
+            let mut degraded = Degraded::find(&[]);
+            degraded.under_replicated.push(("t", &partition));
+            of_partitions(&degraded, &brokers).remove(0).cause.contains("leader 1: check its network")
+        };
+        assert!(is_named(&[1], &[]) && is_named(&[1], &[3]));
+        assert!(!is_named(&[1, 2], &[]) && !is_named(&[1], &[2, 3]));
     }
 
     #[test]

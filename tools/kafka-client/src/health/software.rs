@@ -114,25 +114,26 @@ pub fn identify(connection: &mut Connection, id: i32, may_describe: bool) -> Res
 /// The listener's protocol is unknown. ApiVersions needs no SASL, so credentials are sent only if it is not
 /// enough.
 fn identify_controller(address: &str, id: i32, security: &Security, may_describe: bool) -> Option<Software> {
-    let ask = |security: &Security, may_describe: bool| {
-        let mut connection =
-            Connection::connect_without_login(address, CLIENT_ID, CONTROLLER_TIMEOUT, security)?;
-        identify(&mut connection, id, may_describe)
+    let connect = |security: &Security| {
+        Connection::connect_without_login(address, CLIENT_ID, CONTROLLER_TIMEOUT, security)
     };
     let (plaintext, mut security) = (Security::default(), security);
-    let mut found = ask(security, false);
-    if security.has_tls() && found.as_ref().is_err_and(|error| !matches!(error, Error::Timeout)) {
+    let mut connection = connect(security);
+    // A listener without TLS closes the connection in the handshake. One with TLS would log a second failure.
+    if security.has_tls() && matches!(connection, Err(Error::Closed)) {
         security = &plaintext;
-        found = ask(security, false);
+        connection = connect(security);
     }
-    match found.ok()? {
+    match connection.and_then(|mut it| identify(&mut it, id, false)).ok()? {
         Software::KafkaOrOldCorelog if may_describe => {
             // The login comes first: a listener without SASL only declines its handshake, whereas one with
             // SASL logs an anonymous request as a failed login.
             let connection = Connection::connect_with(address, CLIENT_ID, CONTROLLER_TIMEOUT, security);
             let described = match connection {
                 Ok(mut connection) => identify(&mut connection, id, true),
-                Err(_) if security.has_login() => ask(security, true),
+                Err(_) if security.has_login() => {
+                    connect(security).and_then(|mut it| identify(&mut it, id, true))
+                }
                 Err(error) => Err(error),
             };
             Some(described.unwrap_or(Software::KafkaOrOldCorelog))
@@ -210,5 +211,29 @@ mod tests {
         let either = "Kafka or old Corelog";
         assert_eq!(found(true), ["Corelog 9.1.0", "Corelog 0.2.0 or older", "Kafka", either]);
         assert_eq!(found(false), ["Corelog 9.1.0", either, either, either]);
+    }
+
+    #[test]
+    fn controller_is_retried_in_plaintext_only_if_it_sends_no_tls_alert() {
+        use std::io::{Read, Write};
+        const HANDSHAKE_FAILURE: &[u8] = &[21, 3, 3, 0, 2, 2, 40];
+        let trusted = concat!(env!("CARGO_MANIFEST_DIR"), "/../../protocol/security/tls/tests/data/ca.crt");
+        let props = [("security.protocol", "SSL"), ("ssl.truststore.location", trusted)];
+        let security = Security::from_properties(&props.map(|(k, v)| (k.into(), v.into())).into()).unwrap();
+        for (response, expected_count) in [(HANDSHAKE_FAILURE, 1), (&[], 2)] {
+            let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+            let address = listener.local_addr().unwrap().to_string();
+            let serve = move || {
+                let answer = |mut it: &std::net::TcpStream| {
+                    it.read(&mut [0; 8192]).unwrap() > 0 && it.write_all(response).is_ok()
+                };
+                listener.incoming().flatten().take_while(answer).count()
+            };
+            let server = std::thread::spawn(serve);
+            assert_eq!(identify_controller(&address, 1, &security, true), None);
+            // A connection without a request ends the server.
+            drop(std::net::TcpStream::connect(&address).unwrap());
+            assert_eq!(server.join().unwrap(), expected_count);
+        }
     }
 }
