@@ -449,6 +449,7 @@ impl Fetcher {
     }
 
     fn send<'m>(&mut self, turn: &mut Turn<'_>, request: &impl Request<'m>, sent: SentRequest) {
+        assert!(self.pipeline.is_none(), "an ordinary request waits for the end of the pipeline");
         self.in_flight = Some((send(turn, self.peer(), request), sent));
     }
 
@@ -460,26 +461,31 @@ impl Fetcher {
         }
     }
 
+    /// The response to an ordinary fetch has a window of one, unless it starts a pipeline.
     fn on_fetched(&mut self, turn: &mut Turn<'_>, body: Option<&Bytes>) -> Result<(), ErrorCode> {
         let body = body.ok_or(ErrorCode::NetworkException)?;
         let response = peers::read::<FetchRequest<'_>>(body).map_err(|_| ErrorCode::CorruptMessage)?;
         if response.error_code != 0 {
             return Err(error_of(response.error_code));
         }
-        if self.pipeline.is_some() {
-            self.on_pipelined(turn, &response, body);
-            return Ok(());
-        }
-        self.session.on_response(response.session_id);
         let now = turn.now.mono;
+        let is_pipelined = self.pipeline.is_some();
+        if !is_pipelined {
+            self.session.on_response(response.session_id);
+            self.append_deadline = now.after_ms(APPEND_WAIT_MS_MAX);
+            if response.window > 1 && response.session_id != 0 {
+                self.pipeline = Some(Pipeline::default());
+            }
+        }
+        let is_weighed = self.pipeline.as_ref().map_or(self.weighs_from <= now, Pipeline::is_settled);
         let mut allowed_at = now.after_ms(i64::from(response.throttle_time_ms).clamp(0, WAIT_MS_MAX));
-        self.append_deadline = now.after_ms(APPEND_WAIT_MS_MAX);
         for topic in &response.responses {
             for entry in &topic.partitions {
                 let key =
                     PartitionKey { topic: topic.topic_id, partition: PartitionIndex(entry.partition_index) };
                 let (Some(sent), Some(state)) = (self.session.position(key), self.partitions.get_mut(&key))
                 else {
+                    self.pipeline.iter_mut().for_each(Pipeline::end_soon);
                     continue;
                 };
                 if let (Purpose::CatchUp(pace), Some(hw)) = (&mut self.purpose, state.behind_hw) {
@@ -490,43 +496,72 @@ impl Fetcher {
                     allowed_at =
                         allowed_at.max(turn.node.charge_background(now, dir, Background::CatchUp, size));
                 }
-                state.on_entry(turn, sent.offset, entry, response.window == 0 && self.weighs_from <= now);
-                let error = error_of(entry.error_code);
-                if error != ErrorCode::None {
+                let read_at = if is_pipelined { Offset(entry.start_offset) } else { sent.offset };
+                state.on_entry(turn, read_at, entry, is_weighed);
+                let result = if is_pipelined {
+                    turn.partitions.replicate_ahead(
+                        turn.now,
+                        turn.node,
+                        key,
+                        &sent,
+                        entry,
+                        body,
+                        turn.effects,
+                    )
+                } else if entry.error_code == 0 {
+                    Some(turn.partitions.replicate(
+                        turn.now,
+                        turn.node,
+                        key,
+                        &sent,
+                        entry,
+                        body,
+                        turn.effects,
+                    ))
+                } else {
                     state.mark_dirty(key, &mut self.dirty);
                     self.on_error(turn, key, sent, entry);
                     continue;
-                }
-                let result =
-                    turn.partitions.replicate(turn.now, turn.node, key, &sent, entry, body, turn.effects);
-                // The position of a follower at the log end is next needed when its write is done.
-                let is_at_end = result.is_ok()
-                    && state.behind_hw.is_none()
-                    && !matches!(self.purpose, Purpose::CatchUp(_));
-                if is_at_end && has_records(entry) && turn.partitions.is_writing(key) {
-                    self.writing.insert(key);
-                } else if is_at_end && !has_records(entry) && has_only_newer_hw(entry, &sent) {
-                    self.session.on_high_watermark(key, Offset(entry.high_watermark));
-                } else {
-                    state.mark_dirty(key, &mut self.dirty);
-                }
+                };
+                // The position of a pipelined partition, or of one at the log end, is next needed when its
+                // write is done.
+                let is_steady = is_pipelined
+                    || (state.behind_hw.is_none() && !matches!(self.purpose, Purpose::CatchUp(_)));
                 match result {
-                    Ok(()) if has_records(entry) => {
+                    Some(Ok(())) if has_records(entry) || entry.end_offset >= 0 => {
                         (state.was_served, self.session.last_served) = (true, Some(key));
+                        if !is_steady || !turn.partitions.is_writing(key) {
+                            state.mark_dirty(key, &mut self.dirty);
+                        } else if self.pipeline.is_none() {
+                            self.writing.insert(key);
+                        }
+                        self.pipeline.iter_mut().for_each(|pipeline| pipeline.add_write(turn, key, entry));
                     }
-                    Ok(()) => state.backoff = Backoff::default(),
-                    Err(failure) => self.back_off(turn, key, failure.error()),
+                    Some(Ok(())) => {
+                        state.backoff = Backoff::default();
+                        if is_steady && has_only_newer_hw(entry, &sent) {
+                            self.session.on_high_watermark(key, Offset(entry.high_watermark));
+                        } else {
+                            state.mark_dirty(key, &mut self.dirty);
+                        }
+                    }
+                    Some(Err(_)) | None => {
+                        state.mark_dirty(key, &mut self.dirty);
+                        self.pipeline.iter_mut().for_each(Pipeline::end_soon);
+                        if let Some(Err(failure)) = result {
+                            self.back_off(turn, key, failure.error());
+                        }
+                    }
                 }
             }
         }
         if let Purpose::CatchUp(pace) = &mut self.purpose {
             pace.on_response(now, allowed_at);
         }
-        if self.may_wait {
+        if self.pipeline.as_mut().is_some_and(|pipeline| !pipeline.on_response(response.window)) {
+            self.end_pipeline(turn);
+        } else if self.may_wait || is_pipelined {
             self.maybe_return_silent(now, &response);
-        }
-        if response.window > 1 && response.session_id != 0 {
-            self.begin_pipeline(turn, &response);
         }
         Ok(())
     }

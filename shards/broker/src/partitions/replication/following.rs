@@ -178,22 +178,22 @@ impl Partitions {
         }
     }
 
-    /// Applies a partition's response to a pipelined fetch, for which the leader has read at `from`. Returns
-    /// `None`, and does nothing, unless the response continues the log.
+    /// Applies a partition's response to a pipelined fetch, for which the leader has read at the entry's
+    /// start offset. Returns `None`, and does nothing, unless the response continues the log.
     pub fn replicate_ahead(
         &mut self,
         now: Now,
         node: &mut Node,
         key: PartitionKey,
-        from: &Position,
+        requested: &Position,
         entry: &PartitionData<'_>,
         body: &Bytes,
         effects: &mut Effects,
     ) -> Option<Result<(), ReplicationFailure>> {
         let partition = self.get(key)?;
         let is_plain = entry.error_code == 0 && entry.diverging_epoch.epoch < 0 && entry.hole_end < 0;
-        let continues = partition.followed()?.1 == from.leader_epoch
-            && partition.log.planned_end() == from.offset
+        let continues = partition.followed()?.1 == requested.leader_epoch
+            && partition.log.planned_end().0 == entry.start_offset
             && !partition.is_unwritable
             && partition.readiness() != Readiness::Paused;
         if !is_plain || !continues {

@@ -14,16 +14,12 @@
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
-use bytes::Bytes;
-use protocol::client::fetch::{FetchRequest, FetchResponse, PartitionData};
-use protocol::{Mono, Offset, PartitionIndex};
+use protocol::client::fetch::{FetchRequest, PartitionData};
+use protocol::{Mono, Offset};
 
-use super::{
-    APPEND_WAIT_MS_MAX, BRIEF_WAIT_MS_MAX, Fetcher, Purpose, Sibling, has_only_newer_hw, has_records,
-};
+use super::{APPEND_WAIT_MS_MAX, BRIEF_WAIT_MS_MAX, Fetcher, Purpose, Sibling};
 use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::window::FETCHES_COUNT_MAX;
-use crate::partitions::replication::following::Position;
 use crate::replicas::Backoff;
 use crate::turn::Turn;
 
@@ -68,18 +64,27 @@ impl Pipeline {
         self.in_flight.front() == Some(&token) || (has_failed && self.in_flight.contains(&token))
     }
 
-    fn end_soon(&mut self) {
+    /// Whether the next response has only new records. The first two have the backlog of a round trip.
+    pub fn is_settled(&self) -> bool {
+        self.received_count > 1
+    }
+
+    pub fn end_soon(&mut self) {
         self.phase = self.phase.max(Phase::MustEnd);
     }
 
-    fn on_response(&mut self, window: i32) {
+    /// Returns whether the window is still open.
+    pub fn on_response(&mut self, window: i32) -> bool {
+        self.in_flight.pop_front();
         self.received_count += 1;
         self.window = (window.max(0) as usize).min(FETCHES_COUNT_MAX);
+        self.window > 1
     }
 
     /// Follows the append of an entry's records. If the log does not end where the leader says, the leader
     /// would not send the rest again.
-    fn add_write(&mut self, turn: &mut Turn<'_>, key: PartitionKey, entry: &PartitionData<'_>) {
+    #[inline(never)]
+    pub fn add_write(&mut self, turn: &mut Turn<'_>, key: PartitionKey, entry: &PartitionData<'_>) {
         let end = turn.partitions.write_progress(key).map_or(Offset::ZERO, |progress| progress.end);
         if end.0 != entry.end_offset {
             self.end_soon();
@@ -143,22 +148,6 @@ impl Fetcher {
             && self.out_of_range.is_empty()
     }
 
-    /// Starts a pipeline after the response to an ordinary fetch has been applied.
-    #[inline(never)]
-    pub(super) fn begin_pipeline(&mut self, turn: &mut Turn<'_>, response: &FetchResponse<'_>) {
-        let mut pipeline = Pipeline::default();
-        for topic in &response.responses {
-            for entry in topic.partitions.iter().filter(|entry| has_records(entry)) {
-                let key =
-                    PartitionKey { topic: topic.topic_id, partition: PartitionIndex(entry.partition_index) };
-                pipeline.add_write(turn, key, entry);
-            }
-        }
-        pipeline.on_response(response.window);
-        self.writing.clear();
-        self.pipeline = Some(pipeline);
-    }
-
     /// Returns to ordinary fetches, which first wait for the writes in flight that are not overdue.
     pub(super) fn end_pipeline(&mut self, turn: &mut Turn<'_>) {
         let (Some(pipeline), now) = (self.pipeline.take(), turn.now.mono) else { return };
@@ -218,6 +207,10 @@ impl Fetcher {
                 &FetchRequest { written_count, ..request },
             ));
         }
+        assert!(
+            pipeline.in_flight.len() <= FETCHES_COUNT_MAX + 1,
+            "only the closing fetch exceeds the window"
+        );
         ControlFlow::Break(deadline.filter(|_| pipeline.phase == Phase::Running))
     }
 
@@ -244,62 +237,5 @@ impl Fetcher {
             || now < state.backoff.until
             || (state.behind_hw.is_some() && turn.partitions.is_catching_up(now, key));
         !state.is_dirty
-    }
-
-    /// Applies the response to a pipelined fetch, which was decoded from `body`.
-    #[inline(never)]
-    pub(super) fn on_pipelined(&mut self, turn: &mut Turn<'_>, response: &FetchResponse<'_>, body: &Bytes) {
-        let Some(mut pipeline) = self.pipeline.take() else { return };
-        let now = turn.now.mono;
-        pipeline.in_flight.pop_front();
-        for topic in &response.responses {
-            for entry in &topic.partitions {
-                let key =
-                    PartitionKey { topic: topic.topic_id, partition: PartitionIndex(entry.partition_index) };
-                let (Some(sent), Some(state)) = (self.session.position(key), self.partitions.get_mut(&key))
-                else {
-                    pipeline.end_soon();
-                    continue;
-                };
-                let from = Position { offset: Offset(entry.start_offset), ..sent };
-                let result = turn.partitions.replicate_ahead(
-                    turn.now,
-                    turn.node,
-                    key,
-                    &from,
-                    entry,
-                    body,
-                    turn.effects,
-                );
-                if result.is_some() {
-                    state.on_entry(turn, from.offset, entry, pipeline.received_count > 1);
-                }
-                match result {
-                    Some(Ok(())) if entry.end_offset >= 0 || has_records(entry) => {
-                        (state.was_served, self.session.last_served) = (true, Some(key));
-                        pipeline.add_write(turn, key, entry);
-                    }
-                    Some(Ok(())) if has_only_newer_hw(entry, &sent) => {
-                        self.session.on_high_watermark(key, Offset(entry.high_watermark));
-                    }
-                    Some(Ok(())) => state.mark_dirty(key, &mut self.dirty),
-                    Some(Err(_)) | None => {
-                        state.mark_dirty(key, &mut self.dirty);
-                        pipeline.end_soon();
-                        if let Some(Err(failure)) = result {
-                            self.back_off(turn, key, failure.error());
-                        }
-                    }
-                }
-            }
-        }
-        pipeline.on_response(response.window);
-        let is_closed = pipeline.window <= 1;
-        self.pipeline = Some(pipeline);
-        if is_closed {
-            self.end_pipeline(turn);
-        } else {
-            self.maybe_return_silent(now, response);
-        }
     }
 }
