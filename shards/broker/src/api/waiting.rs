@@ -46,8 +46,8 @@ pub enum Wait {
     Stream(Box<Stream>),
     /// A fetch session that another core holds; the body of the request is kept.
     Session(RequestHead, BytesMut),
-    /// This time, or room in its follower's window; the body of the pipelined fetch is kept.
-    Window(RequestHead, BytesMut, Mono),
+    /// This time, or room in its follower's window.
+    Window(RequestHead, Mono),
     /// The controller's response to a forwarded request.
     Forward(Box<Forward>),
     /// The job that validates the security settings of an AlterConfigs or IncrementalAlterConfigs.
@@ -213,7 +213,7 @@ impl Wait {
             (Self::Session(_, body), Wake::Session(id, session)) => {
                 fetch::on_session_borrowed(cx, &body, id, session)
             }
-            (Self::Window(_, body, _), Wake::Due | Wake::Expedite) => fetch::start(cx, body),
+            (Self::Window(..), Wake::Due | Wake::Expedite) => fetch::pipeline::start(cx),
             (Self::Forward(forward), Wake::Peer(result)) => forward::on_response(cx, forward, result),
             (Self::Forward(forward), Wake::Due) => forward::send(cx, forward),
             (Self::Alteration(_, alteration), Wake::SecurityValidated(verdicts)) => {

@@ -20,6 +20,9 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use protocol::Mono;
+use protocol::client::fetch::FetchRequestView;
+
+use super::request_head::RequestHead;
 
 /// The most fetches that a follower keeps in flight.
 pub const FETCHES_COUNT_MAX: usize = 48;
@@ -34,7 +37,7 @@ const CLOSING_ROUND_TRIP: Duration = Duration::from_micros(300);
 const PERIOD_MS: i64 = 500;
 const PERIOD_SAMPLES_MIN: u32 = 4;
 
-#[derive(Clone, PartialEq, Eq, Default, Debug)]
+#[derive(Clone, PartialEq, Default, Debug)]
 pub struct Window {
     state: State,
     /// When each unacknowledged response was sent, and its bytes of records.
@@ -46,7 +49,11 @@ pub struct Window {
     size_max: u64,
     has_arrival: bool,
     round_trip: RoundTrip,
+    /// The valid pipelined fetches that have not started, without their partitions.
+    pub queued: VecDeque<(RequestHead, FetchRequestView<'static>)>,
 }
+
+impl Eq for Window {}
 
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 enum State {
@@ -117,9 +124,11 @@ impl Window {
         }
     }
 
-    /// Whether a fetch has arrived since the last call. One that has only waited in the queue does not show
-    /// that the follower is alive.
-    pub fn take_arrival(&mut self) -> bool {
+    /// A pipelined fetch starts. Returns whether any has arrived since the last call: one that has only waited
+    /// in the queue does not show that the follower is alive.
+    pub fn on_pipelined_start(&mut self) -> bool {
+        assert!(self.is_open(), "a fetch starts in a closed window");
+        assert!(self.next_start() != Mono::NEVER, "a fetch starts in a full window");
         std::mem::take(&mut self.has_arrival)
     }
 
@@ -140,6 +149,7 @@ impl Window {
     /// A response with `size` bytes of records is sent. `may_continue` is whether the leader knows where the
     /// next one starts. Returns how many fetches the follower may keep in flight, or 0 for only one.
     pub fn on_response(&mut self, now: Mono, size: u32, may_continue: bool) -> usize {
+        assert!(self.is_open() || self.responses.is_empty(), "a closed window has a response");
         self.sent_at = Some(now);
         let is_open = match self.state {
             State::Serial => may_continue && size > 0,
@@ -153,7 +163,7 @@ impl Window {
         self.state = State::Open;
         self.responses.push_back((now, size));
         self.size += u64::from(size);
-        debug_assert!(self.responses.len() <= FETCHES_COUNT_MAX, "a fetch has started in a full window");
+        assert!(self.responses.len() <= FETCHES_COUNT_MAX, "a response exceeds the window");
         2 * self.burst_count()
     }
 

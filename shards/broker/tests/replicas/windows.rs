@@ -436,7 +436,7 @@ fn a_replica_that_catches_up_gets_larger_responses_only_if_it_and_another_pipeli
 }
 
 #[test]
-fn a_large_acknowledgement_is_queued_without_its_partitions() {
+fn a_large_acknowledgement_keeps_the_window_open() {
     let mut far = Far::of([Shape::default(), Shape::default()], 150);
     far.commit_ms(&[0]);
     let sent = Vec::from_iter((0..150).map(|index| produce(&mut far.leader, index)));

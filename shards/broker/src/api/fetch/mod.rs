@@ -55,16 +55,17 @@ const READS_MAX: u32 = 64;
 const OVER_BUDGET_THROTTLE_MS: i32 = 50;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
+    if cx.client.window.as_ref().and_then(|it| it.queued.front()).is_some_and(|(head, _)| *head == cx.head) {
+        return pipeline::start(cx);
+    }
     let Ok(request) = &FetchRequestView::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::MALFORMED;
     };
     let (id, epoch) = (request.session_id, request.session_epoch);
     if request.written_count >= 0 {
-        return match pipeline::start_time(cx, request) {
-            None => top_error(cx, ErrorCode::None),
-            Some(at) if cx.now.mono < at => cx.wait(Wait::Window(cx.head, body, at)),
-            Some(_) => begin(cx, request, &Opening::Incremental(id)),
-        };
+        // This pipelined fetch has closed the window, or found none.
+        cx.trace.arrived = cx.trace.started;
+        return top_error(cx, ErrorCode::None);
     }
     let by_id = cx.head.version >= 13;
     let home = CoreId(cx.fetch_sessions.core_of(id));

@@ -12,31 +12,34 @@
 //! Invariant: an offset that was only sent acknowledges nothing (`FetchPosition::is_ahead`).
 
 use bytes::BytesMut;
-use protocol::client::fetch::{FetchRequest, FetchRequestView, ReplicaState};
+use protocol::client::fetch::{FetchRequest, FetchRequestView};
 use protocol::enums::AclOperation;
 use protocol::header::RequestHeader;
 use protocol::wire::Reader;
-use protocol::{ApiKey, ErrorCode, Message, Mono, PartitionIndex, Uuid};
+use protocol::{ApiKey, ErrorCode, Message, PartitionIndex, Uuid};
 
 use super::entries::position;
 use super::session::{Opening, SessionCache};
 use super::wait::{FetchWait, Pipelining};
 use super::{fetching_replica, on_follower_fetch};
-use crate::api::Cx;
+use crate::api::waiting::Wait;
+use crate::api::{Cx, Outcome};
 use crate::messages::client::Client;
 use crate::messages::effect::Effect;
 use crate::messages::fetch_session::TopicRef;
 use crate::messages::ids::{ConnId, PartitionKey, RequestRef, Requester};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{Acknowledgement, FetchingReplica, Readiness};
-use crate::messages::window::Window;
+use crate::messages::request_head::RequestHead;
+use crate::messages::window::{FETCHES_COUNT_MAX, Window};
 use crate::turn::Turn;
 
 /// Earlier versions lack the broker epoch.
 const VERSION_MIN: i16 = 15;
-/// A queued fetch may wait for long, and must hold no receive buffer meanwhile. A frame up to this size is
-/// copied, and a larger one loses its partitions.
+/// A queued frame may wait for long, and must hold no receive buffer meanwhile. So this much of it is copied.
+/// Only its header is read again, and its size for the metrics.
 const COPIED_SIZE_MAX: usize = 4 << 10;
+const QUEUED_COUNT_MAX: usize = 2 * FETCHES_COUNT_MAX;
 
 /// Handles a frame of a connection that expects pipelined fetches. Returns the frame to be queued.
 pub fn on_arrival(
@@ -51,30 +54,25 @@ pub fn on_arrival(
             && (VERSION_MIN..=FetchRequest::MAX_VERSION).contains(&header.version)
     });
     let header_size = frame.len() - reader.remaining();
-    let version = header.map_or(VERSION_MIN, |header| header.version);
     let request = header
-        .and_then(|_| FetchRequestView::decode(&mut reader, version).ok())
+        .and_then(|header| FetchRequestView::decode(&mut reader, header.version).ok())
         .filter(|request| request.written_count >= 0 && request.session_id == client.fetch_session)
         .filter(|request| acknowledge(turn, sessions, (conn, client), request))
         .filter(|request| request.max_wait_ms > 0 && turn.node.stuck_shards.is_empty());
     let Some(window) = &mut client.window else { return frame };
-    let Some(request) = request else {
+    let Some((header, request)) = header.zip(request).filter(|_| window.queued.len() < QUEUED_COUNT_MAX)
+    else {
         window.close();
         return frame;
     };
-    let FetchRequestView { max_wait_ms, min_bytes, max_bytes, session_id, written_count, .. } = request;
+    let FetchRequestView { replica_state, max_wait_ms, min_bytes, max_bytes, session_id, .. } = request;
     let size_max = max_bytes.min(turn.node.identity.config.fixed.fetch_max_bytes).max(0);
-    window.on_pipelined_fetch(turn.now.mono, written_count as usize, size_max as u64);
-    if frame.len() <= COPIED_SIZE_MAX {
-        return BytesMut::from(&frame[..]);
-    }
-    let (replica_id, replica_epoch) = (request.replica_state.replica_id, request.replica_state.replica_epoch);
-    let replica_state = ReplicaState { replica_id, replica_epoch };
-    let rest = FetchRequest { max_wait_ms, min_bytes, max_bytes, session_id, ..Default::default() };
-    let mut queued = frame[..header_size].to_vec();
-    let encoded = FetchRequest { replica_state, written_count, ..rest }.encode(&mut queued, version);
-    encoded.expect("numbers alone can always be written");
-    BytesMut::from(&queued[..])
+    window.on_pipelined_fetch(turn.now.mono, request.written_count as usize, size_max as u64);
+    let head =
+        RequestHead { key: ApiKey::Fetch, version: header.version, correlation_id: header.correlation_id };
+    let rest = FetchRequestView { replica_state, session_id, written_count: 0, ..Default::default() };
+    window.queued.push_back((head, FetchRequestView { max_wait_ms, min_bytes, max_bytes, ..rest }));
+    BytesMut::from(&frame[..frame.len().min(COPIED_SIZE_MAX.max(header_size))])
 }
 
 /// Advances the session, and passes the request's offsets to the owners of their partitions. Returns false
@@ -136,15 +134,22 @@ fn acknowledge(
     is_valid
 }
 
-/// When a pipelined fetch that is next on its connection may start. `None` if the window has closed.
-pub(super) fn start_time(cx: &mut Cx<'_>, request: &FetchRequestView<'_>) -> Option<Mono> {
+/// Starts the first of the window's queued fetches, or lets it wait for room.
+#[inline(never)]
+pub fn start(cx: &mut Cx<'_>) -> Outcome {
     // The follower has sent it early on purpose.
     cx.trace.arrived = cx.trace.started;
-    let window = cx.client.window.as_deref_mut()?;
-    if request.session_id != cx.client.fetch_session || !cx.fetch_sessions.holds(request.session_id) {
+    let window = cx.client.window.as_deref_mut().expect("it has queued the fetch");
+    let id = window.queued[0].1.session_id;
+    if id != cx.client.fetch_session || !cx.fetch_sessions.holds(id) {
         window.close();
     }
-    window.is_open().then(|| window.next_start())
+    let at = window.next_start();
+    match window.queued.pop_front_if(|_| at <= cx.now.mono) {
+        None => cx.wait(Wait::Window(cx.head, at)),
+        Some((_, request)) if window.is_open() => super::begin(cx, &request, &Opening::Incremental(id)),
+        Some(_) => super::top_error(cx, ErrorCode::None),
+    }
 }
 
 /// Applies the window to a follower's fetch that starts.
@@ -160,7 +165,7 @@ pub(super) fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, fetch: &mut
     }
     let Some(window) = &mut cx.client.window else { return };
     if request.written_count >= 0 {
-        (fetch.pipelining, fetch.has_arrival) = (Pipelining::On, window.take_arrival());
+        (fetch.pipelining, fetch.has_arrival) = (Pipelining::On, window.on_pipelined_start());
     } else if window.on_ordinary_fetch(cx.now.mono) && is_offered {
         fetch.pipelining = Pipelining::Offered;
     }
