@@ -109,8 +109,7 @@ pub struct CachedPartition {
     pub(crate) number: u64,
     pub partition: i32,
     pub position: FetchPosition,
-    /// Where the last response ended, while a follower pipelines its fetches; otherwise -1.
-    sent: Offset,
+    sent: SentOffset,
     /// The high watermark and log start offset of the last response, -1 before the first.
     hw: i64,
     log_start: i64,
@@ -142,6 +141,11 @@ pub struct FetchPosition {
     /// The offset is where the last response to a follower ended. The follower may not have those records.
     pub is_ahead: bool,
 }
+
+/// Where the last response to a pipelining follower ended. The follower may not have those records, so this
+/// cannot be passed as the fetch offset that moves a high watermark.
+#[derive(Clone, Copy, Debug)]
+pub struct SentOffset(pub Offset);
 
 /// A topic as the client named it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -212,7 +216,7 @@ impl FetchSession {
                     number: *number,
                     partition,
                     position,
-                    sent: Offset::NONE,
+                    sent: SentOffset(Offset::NONE),
                     hw: -1,
                     log_start: -1,
                     failed: false,
@@ -233,7 +237,7 @@ impl FetchSession {
     /// Makes pipelined fetches read a partition from `end` on.
     pub fn on_sent(&mut self, slot: Slot, end: Offset) {
         if let Some(member) = self.members.get_mut(slot.index as usize).filter(|it| it.rank == slot.rank) {
-            (member.sent, self.has_sent) = (end, true);
+            (member.sent, self.has_sent) = (SentOffset(end), true);
         }
     }
 
@@ -244,7 +248,7 @@ impl FetchSession {
         topic: &TopicRef,
         partition: i32,
         position: FetchPosition,
-    ) -> Option<Offset> {
+    ) -> Option<SentOffset> {
         let index = self.indexes.get(&(*self.topics.get(topic)?, partition))?;
         let member = &mut self.members[*index as usize];
         let continues = position.leader_epoch == member.position.leader_epoch
@@ -263,7 +267,7 @@ impl FetchSession {
         }
         for index in 0..self.members.len() {
             let member = &mut self.members[index];
-            if std::mem::replace(&mut member.sent, Offset::NONE) > member.position.offset {
+            if std::mem::replace(&mut member.sent.0, Offset::NONE) > member.position.offset {
                 self.make_awake(index as u32);
             }
         }
@@ -457,11 +461,16 @@ impl CachedPartition {
             return self.position;
         }
         let position = FetchPosition { hw: self.position.hw.max(Offset(self.hw)), ..self.position };
-        if self.sent <= position.offset {
+        if self.sent.0 <= position.offset {
             return position;
         }
         // The logs matched when the window opened, and the leader epoch is checked on every read.
-        FetchPosition { offset: self.sent, last_fetched_epoch: LeaderEpoch::NONE, is_ahead: true, ..position }
+        FetchPosition {
+            offset: self.sent.0,
+            last_fetched_epoch: LeaderEpoch::NONE,
+            is_ahead: true,
+            ..position
+        }
     }
 
     /// Records whether the partition exists now, and returns whether it ever did.

@@ -90,6 +90,7 @@ impl PartitionRequest {
     }
 }
 
+use super::fetch_session::SentOffset;
 use super::idle::IdleSnapshot;
 use super::ids::PartitionKey;
 use super::share::ShareResponse;
@@ -244,8 +245,7 @@ pub struct Acknowledgement {
     pub offset: Offset,
     pub leader_epoch: LeaderEpoch,
     pub last_fetched_epoch: LeaderEpoch,
-    /// The records before this offset have been sent to it.
-    pub sent: Offset,
+    pub sent: SentOffset,
 }
 
 /// A partition of a fetch session.

@@ -23,6 +23,7 @@ use super::search::Search;
 use super::{Partitions, serving};
 
 use crate::messages::effect::Effects;
+use crate::messages::fetch_session::SentOffset;
 use crate::messages::ids::{CoreId, PartitionKey, Requester, RequesterKind};
 use crate::messages::partition::{
     Alternative, FetchParams, FetchResult, FetchedBy, FetchingReplica, PartitionRequest, ReadEnd, Readiness,
@@ -367,7 +368,7 @@ impl Partitions {
                     now,
                     node,
                     replica,
-                    request.offset..request.offset,
+                    (request.offset, SentOffset(request.offset)),
                     proposed,
                     responses,
                 )

@@ -9,7 +9,7 @@
 //! window, and is left to the follower's next ordinary fetch, which starts from the follower's own offsets.
 //! So does a pipelined fetch that does not want to wait, and any other request but a Produce.
 //!
-//! Invariant: an offset that was only sent acknowledges nothing (`FetchPosition::is_ahead`).
+//! Invariant: an offset that was only sent acknowledges nothing (`SentOffset`, `FetchPosition::is_ahead`).
 
 use bytes::BytesMut;
 use protocol::client::fetch::{FetchRequest, FetchRequestView};

@@ -15,6 +15,7 @@ use metadata::topics;
 use protocol::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Mono, Offset};
 use raft::bugs;
 
+use crate::messages::fetch_session::SentOffset;
 use crate::messages::partition::FetchingReplica;
 use crate::node::slow_broker::SlowBroker;
 
@@ -297,7 +298,7 @@ impl Isr {
         &mut self,
         replica: &FetchingReplica,
         offset: Offset,
-        sent: Offset,
+        sent: SentOffset,
         context: &IsrContext<'_>,
     ) -> bool {
         let Some(follower) = self.followers.iter_mut().find(|it| it.id == replica.id) else { return false };
@@ -309,7 +310,7 @@ impl Isr {
         let reached =
             [Some(fetch), follower.last_fetch].into_iter().flatten().find(|(_, end)| offset >= *end);
         follower.caught_up_at = follower.caught_up_at.max(reached.map(|(at, _)| at));
-        if reached.is_some() || follower.last_fetch.is_none_or(|(_, end)| sent < end) {
+        if reached.is_some() || follower.last_fetch.is_none_or(|(_, end)| sent.0 < end) {
             (follower.is_near_end, follower.last_fetch) = (reached.is_some(), Some(fetch));
         }
         if offset < follower.end {

@@ -3,8 +3,6 @@
 //!
 //! The ISR rules are in `isr`. `replicas` sends proposals to the controller.
 
-use std::ops::Range;
-
 use metadata::config::topic::is_throttled;
 use metadata::image::Image;
 use protocol::{BrokerId, ErrorCode, Mono, Now, Offset};
@@ -17,6 +15,7 @@ use super::isr::{Follower, IsrContext, Proposal};
 use super::throttle::Side;
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
+use crate::messages::fetch_session::SentOffset;
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
@@ -131,23 +130,22 @@ impl Partition {
         }
     }
 
-    /// Counts the offset of a follower's valid fetch. `in_flight` starts there, and has the records that were
-    /// sent to it since. Returns whether the high watermark has moved.
+    /// Counts the offset of a follower's valid fetch. Returns whether the high watermark has moved.
     pub(in crate::partitions) fn acknowledge(
         &mut self,
         now: Now,
         node: &Node,
         replica: &FetchingReplica,
-        in_flight: Range<Offset>,
+        (offset, sent): (Offset, SentOffset),
         proposed: &mut Vec<PartitionKey>,
         responses: &mut Responses,
     ) -> bool {
-        let offset = if bugs::is_injected("sent-as-written") { in_flight.end } else { in_flight.start };
+        let offset = if bugs::is_injected("sent-as-written") { sent.0.max(offset) } else { offset };
         let Some(context) = self.isr_context(now, node).filter(|it| offset <= it.end) else { return false };
         // Not every follower can pass a hole without a later batch, and until then it has all that there is.
         let offset =
             if self.log.holes().is_empty() { offset } else { self.pass_holes_for(replica.id, offset) };
-        if self.isr.on_fetch(replica, offset, in_flight.end, &context) {
+        if self.isr.on_fetch(replica, offset, sent, &context) {
             proposed.push(self.key);
         }
         self.update_commit_wait();
@@ -211,7 +209,7 @@ impl Partitions {
         }
         partition.isr.has_pipelined = true;
         let (proposed, responses) = (&mut self.replication.proposed, &mut self.responses);
-        if partition.acknowledge(now, node, &replica, offset..sent.max(offset), proposed, responses) {
+        if partition.acknowledge(now, node, &replica, (offset, sent), proposed, responses) {
             partition.fire(&mut self.fired);
             self.schedule.add_changed(partition);
         }
