@@ -152,6 +152,7 @@ mod tests {
             share_loads: Default::default(),
             commit_times_us: Default::default(),
             fetches_by_leader: Vec::new(),
+            windows: Vec::new(),
             authentications: Vec::new(),
             apis: Vec::new(),
             syncs: Histogram::default(),

@@ -168,6 +168,8 @@ pub struct CoreReport {
     pub commit_times_us: Histogram,
     /// The replica fetchers' requests to each leader that this shard follows.
     pub fetches_by_leader: Vec<(BrokerId, u64)>,
+    /// The fetches that each open window allows, by the broker at its other end: a leader or a follower.
+    pub windows: Vec<(BrokerId, usize)>,
     /// See [`Metrics`].
     pub fetches_expired: u64,
     /// See [`Metrics`].
@@ -453,6 +455,7 @@ impl CoreReport {
             share_loads: node.metrics.share_loads.clone(),
             commit_times_us: node.metrics.commit_times_us.clone(),
             fetches_by_leader: Vec::new(),
+            windows: Vec::new(),
             fetches_expired: *fetches_expired,
             produces_expired: *produces_expired,
             replication: node.metrics.replication,

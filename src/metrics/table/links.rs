@@ -18,10 +18,20 @@ pub static ROWS: &[Metric] = super::table! {
     total(LINK, "retransmissions-total", |v, out| links(v, out, |it| Some(it.retransmissions.into())));
     /// Retransmissions that the peer already had, because its acknowledgement was late or lost.
     total(LINK, "duplicates-total", |v, out| links(v, out, |it| Some(it.duplicates.into())));
+    /// Replica fetches that may be in flight on a connection with the broker, in either direction. 0 while
+    /// replication is not pipelined.
+    attribute(LINK, "fetch-window", windows);
 };
 
 fn round_trip_ms(link: &LinkReport, index: usize) -> Option<Value<'static>> {
     link.round_trips.map(|both| Value::Float(both[index].as_secs_f64() * 1e3))
+}
+
+fn windows(view: &View, out: &mut Out<'_>) {
+    for id in view.image.brokers.keys().filter(|id| id.0 != view.facts.node_id && view.facts.is_broker) {
+        let open = view.cores.iter().flat_map(|core| &core.report.windows).filter(|(peer, _)| peer == id);
+        out(&["broker", &id.0.to_string()], open.map(|(_, window)| *window).max().unwrap_or(0).into());
+    }
 }
 
 /// Leaves out brokers that are not registered, since a follower chooses its own id.

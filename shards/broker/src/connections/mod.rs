@@ -239,7 +239,6 @@ impl Connections {
         })
     }
 
-    /// The windows of the followers, for the simulator.
     pub fn windows(&self) -> impl Iterator<Item = &Window> {
         self.connections.values().filter_map(|connection| connection.client.window.as_deref())
     }

@@ -19,8 +19,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use protocol::Mono;
 use protocol::client::fetch::FetchRequestView;
+use protocol::{BrokerId, Mono};
 
 use super::request_head::RequestHead;
 
@@ -51,6 +51,8 @@ pub struct Window {
     round_trip: RoundTrip,
     /// The valid pipelined fetches that have not started, without their partitions.
     pub queued: VecDeque<(RequestHead, FetchRequestView<'static>)>,
+    /// For the metrics, while the window is open: the follower, and the fetches that it may keep in flight.
+    pub grant: Option<(BrokerId, usize)>,
 }
 
 impl Eq for Window {}
@@ -170,7 +172,7 @@ impl Window {
     /// Ends the wait of all pipelined fetches.
     pub fn close(&mut self) {
         if self.is_open() {
-            (self.state, self.size) = (State::Closed, 0);
+            (self.state, self.size, self.grant) = (State::Closed, 0, None);
             self.responses.clear();
         }
     }

@@ -87,7 +87,7 @@ pub(super) struct Fetcher {
     boundaries: BTreeMap<PartitionKey, (Position, TierBoundary)>,
     /// Never set together with `pipeline`.
     in_flight: Option<(Token, SentRequest)>,
-    pipeline: Option<Pipeline>,
+    pub pipeline: Option<Pipeline>,
     /// Earlier responses to ordinary fetches do not count for the weight of a partition.
     weighs_from: Mono,
     /// The last request may wait on the leader for more than `BRIEF_WAIT_MS_MAX`.

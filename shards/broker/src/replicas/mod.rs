@@ -60,6 +60,7 @@ impl Replicas {
 
     pub fn report(&self, report: &mut CoreReport) {
         report.fetches_by_leader = self.sources.iter().map(|(id, it)| (*id, it.responses_count)).collect();
+        report.windows.extend(self.sources.iter().filter_map(|(id, it)| Some((*id, it.window()?))));
         if let Some(shard) = &mut report.shard {
             shard.failed_partitions = self.sources.values().map(Source::failed_count).sum::<usize>() as u64;
         }

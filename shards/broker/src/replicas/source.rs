@@ -55,6 +55,10 @@ impl Source {
         self.tail.failed_count() + self.bulk.failed_count() + self.catch_up.failed_count()
     }
 
+    pub fn window(&self) -> Option<usize> {
+        [&self.tail, &self.bulk].into_iter().filter_map(|it| Some(it.pipeline.as_ref()?.window)).max()
+    }
+
     pub fn heavy_count(&self) -> usize {
         self.bulk.len()
     }

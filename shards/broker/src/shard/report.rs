@@ -38,6 +38,7 @@ impl Report {
                     transaction_timeout_ms_max: node.identity.config.fixed.transaction_max_timeout_ms as u64,
                     ..requests.report()
                 });
+                report.windows.extend(requests.all_connections().windows().filter_map(|it| it.grant));
                 Self::Core(report)
             }
             ReportRequest::Topics(from) => Self::topics(node, *from),

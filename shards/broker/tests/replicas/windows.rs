@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, VecDeque};
 
 use broker::messages::ids::PartitionKey;
 use broker::messages::mesh::Mesh;
-use broker::{CoreId, Event};
+use broker::report::{Report, ReportRequest};
+use broker::{CoreId, Event, Machine};
 use metadata::records::Record;
 use protocol::client::fetch::{FetchRequest, FetchResponse, ReplicaState};
 use protocol::records::BatchBuilder;
-use protocol::{ApiKey, Offset, PartitionIndex};
+use protocol::{ApiKey, BrokerId, Offset, PartitionIndex};
 use sim::assemble::Shape;
 use sim::rig::Rig;
 use sim::rig::clients::{ConnRef, PLAIN, Raw, Sent, decode, encode};
@@ -170,6 +171,23 @@ fn one_fetch_is_in_flight_if_either_broker_turns_pipelining_off() {
         assert!(far.commit_ms(&[0; 20]) > 3 * ROUND_TRIP_MS / 2, "{settings:?}");
         assert_eq!(far.pipelined_count, 0, "{settings:?}");
     }
+}
+
+#[test]
+fn leader_and_follower_report_their_window_only_while_it_is_open() {
+    let windows = |far: &Far| {
+        [&far.leader, &far.follower].map(|rig| {
+            match rig.running().shard(0).and_then(|shard| shard.report(&ReportRequest::Core)) {
+                Some(Report::Core(report)) => report.windows,
+                _ => panic!("a shard reports its metrics"),
+            }
+        })
+    };
+    let mut far = Far::new(&[]);
+    assert_eq!(windows(&far), [[(BrokerId(2), 48)], [(BrokerId(1), 48)]]);
+    far.apply(&[partition(1, 2, &[1, 2], &[1, 2], 1)]);
+    far.pass(3 * ROUND_TRIP_MS);
+    assert_eq!(windows(&far), [[], []]);
 }
 
 #[test]

@@ -10,6 +10,7 @@ use wan::FAR;
 
 pub const PIPELINED: &str = "corelog_replica_pipelined_fetches_total";
 pub const SHRINKS: &str = "kafka_server_replicamanager_isrshrinks_total";
+const WINDOW: &str = "corelog_network_link_fetch_window";
 const RENEWED: &str = "kafka_server_socket_server_metrics_successful_reauthentication_total";
 const EXPIRED: &str = "kafka_server_socket_server_metrics_expired_connections_killed_count";
 
@@ -97,9 +98,10 @@ fn node_with_pipelining_turned_off_replicates_without_it_as_leader_and_as_follow
                     eventually("a record is replicated", || produce(client, "t", partition, 100));
                 }
             }
-            zones.count(2, PIPELINED) >= 10.0
+            zones.count(2, PIPELINED) >= 10.0 && [1, 2].iter().all(|id| zones.count(*id, WINDOW) > 1.0)
         });
         wait_until_replicas_are_equal(cluster);
         assert_eq!([1, 3].map(|id| zones.count(id, PIPELINED)), [0.0; 2]);
+        assert_eq!(zones.count(3, WINDOW), 0.0);
     });
 }

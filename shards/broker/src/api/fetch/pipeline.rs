@@ -29,7 +29,7 @@ use crate::messages::effect::Effect;
 use crate::messages::fetch_session::TopicRef;
 use crate::messages::ids::{ConnId, PartitionKey, RequestRef, Requester};
 use crate::messages::mesh::Mesh;
-use crate::messages::partition::{Acknowledgement, FetchingReplica, Readiness};
+use crate::messages::partition::{Acknowledgement, FetchedBy, FetchingReplica, Readiness};
 use crate::messages::request_head::RequestHead;
 use crate::messages::window::{FETCHES_COUNT_MAX, Window};
 use crate::turn::Turn;
@@ -201,7 +201,8 @@ pub(super) fn on_response(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> usize {
         }
     }
     let fetches_count = window.on_response(cx.now.mono, size, may_continue);
-    if let Some(session) = session.filter(|_| fetches_count > 0) {
+    if let (Some(session), FetchedBy::Follower(replica), 1..) = (session, &fetch.by, fetches_count) {
+        window.grant = Some((replica.id, fetches_count));
         let ends = fetch.entries.iter().filter_map(|entry| Some((entry.session_slot, entry.end()?)));
         ends.for_each(|(slot, end)| session.on_sent(slot, end));
     }

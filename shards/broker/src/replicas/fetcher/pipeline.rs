@@ -28,9 +28,9 @@ use crate::turn::Turn;
 const UNWEIGHED_MS: i64 = 1_000;
 
 #[derive(Default)]
-pub(super) struct Pipeline {
+pub(in crate::replicas) struct Pipeline {
     /// The fetches in flight and the responses that are not written yet should add up to this.
-    window: usize,
+    pub window: usize,
     in_flight: VecDeque<Token>,
     /// The appends in flight, in the order of their responses.
     writes: VecDeque<Write>,
