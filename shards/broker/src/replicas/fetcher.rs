@@ -90,6 +90,8 @@ pub(super) struct Fetcher {
     pub pipeline: Option<Pipeline>,
     /// Earlier responses to ordinary fetches do not count for the weight of a partition.
     weighs_from: Mono,
+    /// Until then only `misplaced` partitions, and those that catch up, move to the sibling.
+    moves_from: Mono,
     /// The last request may wait on the leader for more than `BRIEF_WAIT_MS_MAX`.
     may_wait: bool,
     /// The last fetch got no response.
@@ -172,6 +174,7 @@ impl Fetcher {
             in_flight: None,
             pipeline: None,
             weighs_from: Mono(0),
+            moves_from: Mono(0),
             may_wait: false,
             is_disconnected: false,
             connected_until: Mono(0),
@@ -413,7 +416,8 @@ impl Fetcher {
                 }
                 if state.backoff.until <= now {
                     let is_heavy = state.weight.is_heavy(now) && !is_catching_up;
-                    let position = self.keeps(key, is_heavy, sibling).then_some(position);
+                    let may_move = was_misplaced || is_catching_up || self.moves_from <= now;
+                    let position = (!may_move || self.keeps(key, is_heavy, sibling)).then_some(position);
                     return self.session.set(key, position);
                 }
                 self.backing_off.insert((state.backoff.until, key))

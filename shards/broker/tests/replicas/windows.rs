@@ -481,6 +481,29 @@ fn a_busy_partition_with_small_batches_keeps_its_fetcher() {
     assert_eq!((far.conns.len(), ordinary_counts[230]), (1, ordinary_counts[299]));
 }
 
+/// Every 100 ms another partition turns heavy, and five seconds later light again.
+#[test]
+fn partitions_whose_weights_change_move_together_and_seldom_close_the_window() {
+    let mut far = Far::of([Shape::default(), Shape::default()], 41);
+    far.commit_ms(&[0; 10]);
+    let heavy_count =
+        |far: &Far| far.follower.running().shard(0).expect("it has one").heavy_partitions_count();
+    let (mut slow_count, mut heavy_counts) = (0, Vec::new());
+    for step in 0..120 {
+        let began_ms = far.now_ms;
+        for _ in 0..3 {
+            send(&mut far.leader, 1 + step % 40, 1, BatchBuilder::new(Offset(0)), &[&"v".repeat(7_000)]);
+            far.pass(ROUND_TRIP_MS + 1);
+        }
+        slow_count += usize::from(far.commit_ms(&[0; 5]) > ROUND_TRIP_MS);
+        far.pass(100_u64.saturating_sub(far.now_ms - began_ms));
+        heavy_counts.push(heavy_count(&far));
+    }
+    heavy_counts.dedup();
+    assert!(slow_count <= 3, "{slow_count} rounds of writes took over a round trip");
+    assert!(heavy_counts.len() <= 4 && heavy_counts.last() >= Some(&30), "{heavy_counts:?}");
+}
+
 #[test]
 fn an_acknowledgement_beyond_the_log_end_commits_nothing() {
     let mut far = Far::new(&[]);

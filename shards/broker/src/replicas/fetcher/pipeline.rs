@@ -26,6 +26,8 @@ use crate::turn::Turn;
 /// For this long after a pipeline, the size of a response says nothing about a partition's weight. It has the
 /// records of a whole round trip, where the next pipeline's responses will have a few.
 const UNWEIGHED_MS: i64 = 1_000;
+/// A move to the sibling ends the pipelines of both fetchers, so partitions move together, at most this often.
+const MOVE_INTERVAL_MS: i64 = 10_000;
 
 #[derive(Default)]
 pub(in crate::replicas) struct Pipeline {
@@ -152,6 +154,7 @@ impl Fetcher {
     pub(super) fn end_pipeline(&mut self, turn: &mut Turn<'_>) {
         let (Some(pipeline), now) = (self.pipeline.take(), turn.now.mono) else { return };
         (self.weighs_from, self.append_deadline) = (now.after_ms(UNWEIGHED_MS), now);
+        self.moves_from = self.moves_from.max(self.weighs_from);
         for write @ &Write { key, end, .. } in &pipeline.writes {
             let Some(state) = self.partitions.get_mut(&key) else { continue };
             state.mark_dirty(key, &mut self.dirty);
@@ -232,10 +235,15 @@ impl Fetcher {
         } else if turn.partitions.write_progress(key).is_none_or(|progress| progress.end < sent.offset) {
             return false;
         }
-        let is_misplaced = state.weight.is_heavy(now) != matches!(self.purpose, Purpose::Bulk);
-        state.is_dirty = (is_misplaced && sibling != Sibling::Absent)
-            || now < state.backoff.until
+        let needs_ordinary_fetch = now < state.backoff.until
             || (state.behind_hw.is_some() && turn.partitions.is_catching_up(now, key));
-        !state.is_dirty
+        state.is_dirty = needs_ordinary_fetch;
+        let is_bulk = matches!(self.purpose, Purpose::Bulk);
+        if state.weight.is_heavy(now) != is_bulk && sibling != Sibling::Absent && self.moves_from <= now {
+            let misplaced = self.partitions.iter().filter(|(_, it)| it.weight.is_heavy(now) != is_bulk);
+            self.misplaced.extend(misplaced.map(|(key, _)| key));
+            self.moves_from = now.after_ms(MOVE_INTERVAL_MS);
+        }
+        !needs_ordinary_fetch
     }
 }
