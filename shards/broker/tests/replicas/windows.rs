@@ -8,6 +8,7 @@ use broker::report::{Report, ReportRequest};
 use broker::{CoreId, Event, Machine};
 use metadata::records::Record;
 use protocol::client::fetch::{FetchRequest, FetchResponse, ReplicaState};
+use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::records::BatchBuilder;
 use protocol::{ApiKey, BrokerId, Offset, PartitionIndex};
 use sim::assemble::Shape;
@@ -313,6 +314,23 @@ fn a_follower_outside_the_isr_gets_larger_pipelined_responses() {
     assert_eq!(log(&far.follower).len(), log(&far.leader).len());
 }
 
+/// The leader knows where only its last 4,096 batches end, so the window stays closed further back.
+#[test]
+fn a_paused_follower_in_the_isr_catches_up_with_more_than_replica_fetch_max_bytes() {
+    let mut far =
+        Far::new(&[("replica.fetch.max.bytes", "1000"), ("replica.fetch.response.max.bytes", "50000")]);
+    far.commit_ms(&[0; 3]);
+    let conn = far.leader.connect(0, PLAIN);
+    let mut batch = BatchBuilder::new(Offset(0));
+    batch.append(far.leader.now().wall, None, Some(b"v"), []);
+    let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.finish().into()) }];
+    let topic_data = vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }];
+    let request = ProduceRequest { acks: 1, timeout_ms: 1_000, topic_data, transactional_id: None };
+    (0..6_000).for_each(|_| _ = far.leader.send_over(conn, 11, &request));
+    far.pass(20 * ROUND_TRIP_MS);
+    assert_eq!(log(&far.follower).len(), log(&far.leader).len());
+}
+
 #[test]
 fn a_stuck_shard_closes_the_window_and_delays_no_partition_of_another() {
     let mut far = Far::of([Shape { shards: 2, ..Shape::default() }, Shape::default()], 4);
@@ -400,6 +418,8 @@ fn delete_records_does_not_wait_for_the_fetches_in_flight() {
 fn a_backlog_is_sent_in_whole_batches_up_to_half_the_bytes_of_one_response() {
     let mut far =
         Far::new(&[("replica.fetch.max.bytes", "2500"), ("replica.fetch.response.max.bytes", "20000")]);
+    // A throttled replica's responses keep to `replica.fetch.max.bytes`.
+    far.leader.apply(&[set("follower.replication.throttled.replicas", "0:2")]);
     let before = log(&far.follower).len();
     far.leader.hold().appends = true;
     (0..30).for_each(|_| _ = send(&mut far.leader, 0, 1, BatchBuilder::new(Offset(0)), &[&"v".repeat(500)]));

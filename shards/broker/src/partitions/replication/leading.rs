@@ -156,18 +156,14 @@ impl Partition {
     }
 
     /// The most bytes to plan for a fetch. Beside a follower that pipelines, producers can write several
-    /// times `replica.fetch.max.bytes` in a round trip. A replica outside the ISR gets more too, or it would
-    /// never catch up. One that does not pipeline gets no more: it could not stay in the ISR, and Kafka
+    /// times `replica.fetch.max.bytes` in a round trip. So a replica gets more, or it would never catch up once
+    /// its window has closed. One that does not pipeline gets no more: it could not stay in the ISR, and Kafka
     /// rejects a response that is larger than a segment.
     #[inline]
     pub(in crate::partitions) fn size_max_for(&self, params: &FetchParams) -> i32 {
         match params.by {
-            FetchedBy::Follower(FetchingReplica { id, share_size, .. })
-                if self.isr.has_pipelined
-                    && !self.isr.members.contains(&id)
-                    && !self.is_throttled_for(id) =>
-            {
-                params.max_bytes.max(share_size)
+            FetchedBy::Follower(it) if self.isr.has_pipelined && !self.is_throttled_for(it.id) => {
+                params.max_bytes.max(it.share_size)
             }
             _ => params.max_bytes,
         }
