@@ -114,10 +114,20 @@ pub fn clock_source(host: &Host) -> Finding {
 }
 
 pub fn sysctls(host: &Host) -> impl Iterator<Item = Finding> {
-    table::all().filter(|setting| setting.file.starts_with("/proc/sys/")).map(|setting| match setting.name {
+    let rows = table::all().filter(|setting| setting.file.starts_with("/proc/sys/"));
+    let findings = rows.map(|setting| match setting.name {
         "net.ipv4.tcp_rto_min_us" => retransmission_timeout(host, &setting).optional(),
         _ => sysctl(host, &setting),
-    })
+    });
+    findings.chain(congestion_control(host))
+}
+
+/// `None` without BBR. It is no row of the table, since the operator may have chosen it for a lossy path.
+fn congestion_control(host: &Host) -> Option<Finding> {
+    const NAME: &str = "net.ipv4.tcp_congestion_control";
+    let found = host.read("/proc/sys/net/ipv4/tcp_congestion_control").filter(|it| it.starts_with("bbr"))?;
+    let why = "BBR slows a busy connection between brokers for 200 ms every 10 s. It is faster where packets are lost.";
+    Some(Finding::ok(NAME, found).warn(why, &format!("sysctl -w {NAME}=cubic")).optional())
 }
 
 /// The sysctl exists from Linux 6.11 on. A route's `rto_min` works on any kernel, and overrides it. Only a

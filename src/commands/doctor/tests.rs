@@ -220,7 +220,9 @@ fn a_kernel_without_the_socket_option_needs_the_sysctl_or_a_route_for_lost_packe
     let change = |fake: &Fake| {
         let finding = fake.findings().into_iter().find(|it| it.check == "net.ipv4.tcp_rto_min_us").unwrap();
         assert_eq!(fake.summary(), (String::new(), 0));
-        finding.advice.map(|it| it.change)
+        let advice = finding.advice?;
+        assert!(advice.why.contains("only with net.ipv4.tcp_slow_start_after_idle=0"), "{advice:?}");
+        Some(advice.change)
     };
     fake.write(FILE, "200000");
     assert_eq!(change(&fake).as_deref(), Some("sysctl -w net.ipv4.tcp_rto_min_us=20000"));
@@ -232,6 +234,29 @@ fn a_kernel_without_the_socket_option_needs_the_sysctl_or_a_route_for_lost_packe
     assert!(change(&fake).is_some_and(|change| change.contains("rto_min 20ms")));
     fake.host.routes = || "default dev eth0\n10.1.0.0/16 dev eth0 rto_min lock 20ms quickack 1".into();
     assert_eq!(change(&fake), None);
+}
+
+#[test]
+fn bbr_is_named_without_changing_the_exit_code() {
+    let fake = Fake::new("bbr");
+    for (algorithm, is_named) in [("cubic", false), ("bbr", true), ("bbr2", true)] {
+        fake.write("/proc/sys/net/ipv4/tcp_congestion_control", algorithm);
+        assert_eq!(text(&fake.findings()).contains("for 200 ms every 10 s"), is_named, "{algorithm}");
+        assert_eq!(fake.summary(), (String::new(), 0));
+    }
+}
+
+#[test]
+fn ext4_without_lazytime_is_named_without_changing_the_exit_code() {
+    let fake = Fake::new("lazytime");
+    for (kind, options, is_named) in
+        [("ext4", "rw", true), ("ext4", "rw,lazytime", false), ("xfs", "rw", false)]
+    {
+        fake.mount(kind, "rw,noatime", options);
+        let report = text(&fake.findings());
+        assert_eq!(report.contains("Change: mount /mnt/big disk with lazytime"), is_named, "{report}");
+        assert_eq!(fake.summary(), (String::new(), 0));
+    }
 }
 
 #[test]
