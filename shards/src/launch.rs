@@ -321,7 +321,9 @@ where
 /// `queued.max.request.bytes` is set, so all three may then take an eighth of the memory together.
 fn request_memory(setup: &Setup, memory_bytes: u64) -> (u64, u64, u64) {
     let bound = setup.queued_request_bytes_max;
-    let budget = bound.unwrap_or_else(|| queued_request_bytes_default(setup.shards, memory_bytes));
+    // The allowance can be as large again, and the default's floor must not exceed a small memory limit.
+    let budget =
+        bound.unwrap_or(queued_request_bytes_default(setup.shards, memory_bytes).min(memory_bytes / 3));
     let allowance = (setup.request_size_max as u64).clamp(budget / 3, budget);
     let credit = if bound.is_some() { 0 } else { (memory_bytes / 8).saturating_sub(budget + allowance) };
     (budget, allowance, credit)
@@ -497,5 +499,11 @@ mod tests {
         assert_eq!(request_memory(&setup, 1_000 * MIB), (256 * MIB, 100 * MIB, 0));
         setup.queued_request_bytes_max = Some(200 * MIB);
         assert_eq!(request_memory(&setup, 24_000 * MIB), (200 * MIB, 100 * MIB, 0));
+    }
+
+    #[test]
+    fn default_request_budget_is_at_most_a_third_of_the_memory_limit() {
+        let setup = Setup::new(Arc::new(RealDisk::default()), Arc::new(|_, _| {}));
+        assert_eq!(request_memory(&setup, 240 << 20), (80 << 20, 80 << 20, 0));
     }
 }
