@@ -9,7 +9,8 @@ use crate::settings::Settings;
 use std::collections::BTreeMap;
 
 pub const JAVA_OPTIONS_HINT: &str = "there is no JVM; only the options for JMX, the JMX exporter, Jolokia, HTTP \
-    proxies and javax.net.ssl.trustStore*, and the SASL options in KAFKA_OPTS, are read";
+    proxies, java.net.preferIPv6Addresses and javax.net.ssl.trustStore*, and the SASL options in KAFKA_OPTS, \
+    are read";
 
 /// What a variable was meant to configure.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -72,11 +73,12 @@ pub fn are_all_read(java_options: &str) -> bool {
     java_options.split_whitespace().all(is_read)
 }
 
-/// Whether a variable only names or configures the JMX port, the ports of the agents and HTTP proxies.
+/// Whether a variable only names or configures the JMX port, the ports of the agents, HTTP proxies and the
+/// address family.
 pub fn is_for_java_ports(name: &str, value: &str) -> bool {
     // `kafka-run-class.sh` takes these three from the start of `EXTRA_ARGS`.
     let is_known = |word| {
-        options::is_read(word) || is_for_proxy(word) || ["-name", "kafkaServer", "-loggc"].contains(&word)
+        options::is_read(word) || is_for_network(word) || ["-name", "kafkaServer", "-loggc"].contains(&word)
     };
     match name {
         "JMX_PORT" => true,
@@ -116,12 +118,12 @@ fn is_read(option: &str) -> bool {
     ];
     prefixes.iter().any(|prefix| option.starts_with(prefix))
         || options::is_read(option)
-        || is_for_proxy(option)
+        || is_for_network(option)
 }
 
-fn is_for_proxy(option: &str) -> bool {
+fn is_for_network(option: &str) -> bool {
     let property = option.strip_prefix("-D").and_then(|it| it.split_once('='));
-    property.is_some_and(|(name, _)| tls::proxy::is_property(name))
+    property.is_some_and(|(name, _)| tls::proxy::is_property(name) || name == tls::jvm::PREFER_IPV6)
 }
 
 #[cfg(test)]
@@ -146,6 +148,7 @@ mod tests {
             ("KAFKA_OPTS", "-Djava.security.krb5.conf=x -Doauth.client.id=y", None),
             ("KAFKA_OPTS", "-Dhttps.proxyHost=a -Dhttp.nonProxyHosts=", None),
             ("EXTRA_ARGS", "-Dhttp.proxyPort=1", None),
+            ("KAFKA_OPTS", "-Djava.net.preferIPv6Addresses=true", None),
             ("JMX_PORT", "", None),
             ("KAFKA_HOME", "/opt/kafka", None),
             ("KAFKA_PORT", "tcp://service:9092", None),

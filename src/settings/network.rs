@@ -99,6 +99,7 @@ pub fn ignored(config: &Props, environment: &Proxies) -> Vec<Ignored> {
         "https.proxy" | "http.proxy" | "all.proxy" | "no.proxy" if !uses_kubernetes(config) => {
             Some(Some("only requests to the Kubernetes API use it"))
         }
+        tls::jvm::PREFER_IPV6 => None,
         _ if !proxy::is_property(name) => {
             PROPERTIES.iter().find(|(prefix, _)| name.starts_with(prefix)).map(|(_, hint)| *hint)
         }
@@ -182,6 +183,7 @@ mod tests {
             ("", "KAFKA_OPTS=-Djava.net.useSystemProxies=false;AWS_USE_FIPS_ENDPOINT=false", ""),
             ("", "KAFKA_OPTS=-Dhttps.proxyHost=a -Dhttps.proxyPort=1 -Dhttp.nonProxyHosts=b", ""),
             ("", "KAFKA_OPTS=-Dhttps.proxyPort=x -Dhttps.protocols=y", "-Dhttps.protocols -Dhttps.proxyPort"),
+            ("", "KAFKA_OPTS=-Djava.net.preferIPv6Addresses=true", ""),
             ("", "KAFKA_OPTS=-Dhttps.proxy=a:1", "-Dhttps.proxy"),
             ("", "AWS_USE_DUALSTACK_ENDPOINT=true;AWS_REGION=r", "AWS_USE_DUALSTACK_ENDPOINT"),
             ("", "AZURE_CLIENT_CERTIFICATE_PATH=p;AZURE_CLIENT_ID=i", "AZURE_CLIENT_CERTIFICATE_PATH"),

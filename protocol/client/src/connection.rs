@@ -74,7 +74,7 @@ impl Connection {
     /// Connects. `timeout` applies to connecting, and then to each response.
     pub fn connect(address: impl ToSocketAddrs, client_id: &str, timeout: Duration) -> Result<Self, Error> {
         let mut failed = Error::Missing("address");
-        for address in address.to_socket_addrs()? {
+        for address in tls::jvm::addresses(address)? {
             match TcpStream::connect_timeout(&address, timeout) {
                 Ok(stream) => return Self::over(stream, client_id, timeout),
                 Err(error) => failed = error.into(),

@@ -384,3 +384,11 @@ fn api_versions_can_be_sent_with_call() {
     assert_eq!(connect(address).call(&request, 3).unwrap().error_code, 0);
     broker.join().unwrap();
 }
+
+#[test]
+fn ipv4_address_is_tried_first() {
+    let [Ok(six), Ok(four)] = ["[::1]:0", "127.0.0.1:0"].map(TcpListener::bind) else { return };
+    let addresses = [&six, &four].map(|listener| listener.local_addr().unwrap());
+    let connection = Connection::connect(&addresses[..], "test", TIMEOUT).unwrap();
+    assert_eq!(connection.stream().peer_addr().unwrap(), addresses[1]);
+}

@@ -7,7 +7,7 @@
 //! - at most one resolver thread runs, and it is never joined.
 
 use std::io;
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, TryRecvError};
 
@@ -19,9 +19,7 @@ pub type Find = fn(&str) -> io::Result<SocketAddr>;
 
 /// Resolves a host, using DNS unless it is an IP address.
 pub fn look_up(host: &str) -> io::Result<SocketAddr> {
-    // IPv4 is preferred, as in Java.
-    let first = (bare(host), 0).to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6);
-    first.ok_or_else(|| io::ErrorKind::NotFound.into())
+    tls::jvm::addresses((bare(host), 0))?.first().copied().ok_or_else(|| io::ErrorKind::NotFound.into())
 }
 
 /// Parses an IP address without DNS; a host name is not found.

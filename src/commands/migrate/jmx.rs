@@ -8,7 +8,7 @@ use rmi::call::{self, ObjectId};
 use rmi::reader::{Error, Reader, Value};
 use rmi::writer::{Writer, utf};
 use std::io::{self, ErrorKind, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
+use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -100,7 +100,7 @@ impl Link {
     fn open(host: &str, port: u16, tls: Option<&tls::Settings>) -> Result<Self, String> {
         let connect = || {
             let mut socket = Err(io::Error::from(ErrorKind::AddrNotAvailable));
-            for address in (host, port).to_socket_addrs()? {
+            for address in tls::jvm::addresses((host, port))? {
                 socket = socket.or_else(|_| TcpStream::connect_timeout(&address, TIMEOUT));
             }
             let socket = socket?;

@@ -12,7 +12,7 @@
 use std::error::Error;
 use std::fmt;
 use std::io::{self, ErrorKind, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
+use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use ureq_proto::BodyMode;
@@ -162,7 +162,7 @@ impl Client {
             None => ((route.host.trim_matches(['[', ']']), route.port), ["resolving the host", "connecting"]),
         };
         *step = resolving;
-        let addresses = first_hop.to_socket_addrs()?;
+        let addresses = crate::jvm::addresses(first_hop)?;
         *step = connecting;
         let mut socket = Err(ErrorKind::AddrNotAvailable.into());
         for address in addresses {

@@ -1,5 +1,5 @@
-//! The JVM options that decide which peers Kafka trusts, read from every environment variable that passes
-//! options to Kafka's JVM.
+//! The JVM options that decide which peers Kafka trusts and which of their addresses it takes, read from
+//! every environment variable that passes options to Kafka's JVM.
 //!
 //! `javax.net.ssl.trustStore` is honoured. Any other such option is an error if ignoring it would let a
 //! listener accept a client that Kafka rejects, and a warning otherwise.
@@ -7,6 +7,7 @@
 //! Invariant: no message quotes a password.
 
 use std::collections::BTreeMap;
+use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::LazyLock;
 
 use security::secret::Secret;
@@ -29,6 +30,7 @@ pub const VARIABLES: [&str; 10] = [
     "EXTRA_ARGS",
     "_JAVA_OPTIONS",
 ];
+pub const PREFER_IPV6: &str = "java.net.preferIPv6Addresses";
 const TRUST_STORE: &str = "javax.net.ssl.trustStore";
 const CHECK_REVOCATION: &str = "com.sun.net.ssl.checkRevocation";
 const SECURITY_FILE: &str = "java.security.properties";
@@ -153,9 +155,23 @@ impl Options {
         Ok(())
     }
 
+    fn sort(&self, addresses: &mut [SocketAddr]) {
+        let is = |value| self.properties.get(PREFER_IPV6).is_some_and(|it| it.eq_ignore_ascii_case(value));
+        let prefers_ipv6 = is("true") || (is("system") && addresses.first().is_some_and(SocketAddr::is_ipv6));
+        addresses.sort_by_key(|address| address.is_ipv6() != prefers_ipv6);
+    }
+
     fn checks_revocation(&self) -> bool {
         self.properties.get(CHECK_REVOCATION).is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
+}
+
+/// Resolves a host as Java does: IPv4 comes first, unless [`PREFER_IPV6`] says otherwise. The family decides
+/// which address of ours the peer's ACLs and connection limits see.
+pub fn addresses(host: impl ToSocketAddrs) -> std::io::Result<Vec<SocketAddr>> {
+    let mut addresses = Vec::from_iter(host.to_socket_addrs()?);
+    Options::of_process().sort(&mut addresses);
+    Ok(addresses)
 }
 
 /// Splits an environment variable into options. Quotes are honoured in the variables that the JVM reads
@@ -279,6 +295,22 @@ mod tests {
                 jvm.check(&Listener { client_auth, has_crls, enabled }).is_err()
             });
             assert_eq!(fails, expected, "{options}{file}");
+        }
+    }
+
+    #[test]
+    fn ipv4_addresses_come_first_unless_prefer_ipv6_addresses_is_set() {
+        let [four, six]: [SocketAddr; 2] = ["127.0.0.1:1", "[::1]:1"].map(|it| it.parse().unwrap());
+        for (value, expected) in
+            [("", [four; 2]), ("false", [four; 2]), ("TRUE", [six; 2]), ("system", [four, six])]
+        {
+            let properties = properties("KAFKA_OPTS", &format!("-D{PREFER_IPV6}={value}"));
+            let options = Options { properties, security: BTreeMap::new() };
+            let firsts = [[four, six], [six, four]].map(|mut addresses| {
+                options.sort(&mut addresses);
+                addresses[0]
+            });
+            assert_eq!(firsts, expected, "{value}");
         }
     }
 }
