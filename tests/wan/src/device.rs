@@ -1,9 +1,10 @@
-//! The system calls of the network: its namespace and its TUN device.
+//! The system calls of the network: its namespace, its TUN device and its TCP settings.
 
+use std::ffi::CStr;
 use std::fs::File;
-use std::io;
+use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, UdpSocket};
-use std::os::fd::AsRawFd;
+use std::os::fd::{AsRawFd, FromRawFd};
 use std::os::unix::fs::OpenOptionsExt;
 
 /// The `virtio_net_hdr` before each packet. It lets the kernel pass on many segments at once.
@@ -36,6 +37,55 @@ pub fn create_in_new_namespace(address: Ipv4Addr) -> io::Result<File> {
         configure(&socket, libc::SIOCSIFFLAGS as libc::Ioctl, name, &(libc::IFF_UP as i16).to_ne_bytes())?;
     }
     Ok(device)
+}
+
+/// Gives the calling thread's namespace Linux's TCP defaults, where it would inherit the machine's settings.
+/// Its other sysctls, such as `tcp_slow_start_after_idle=1`, begin with their defaults.
+pub fn use_tcp_defaults(far: Ipv4Addr) -> io::Result<()> {
+    for (name, sizes) in [("tcp_rmem", "4096 131072 6291456"), ("tcp_wmem", "4096 16384 4194304")] {
+        std::fs::write(format!("/proc/sys/net/ipv4/{name}"), sizes)?;
+    }
+    // A namespace's sysctl takes only the algorithms that the machine allows, but a route takes any.
+    route_with_cubic(far, c"wan0", [libc::RT_TABLE_MAIN, libc::RT_SCOPE_LINK, libc::RTN_UNICAST])?;
+    route_with_cubic(Ipv4Addr::LOCALHOST, c"lo", [libc::RT_TABLE_LOCAL, libc::RT_SCOPE_HOST, libc::RTN_LOCAL])
+}
+
+/// Does what `ip route replace TO dev DEVICE congctl cubic` does.
+fn route_with_cubic(to: Ipv4Addr, device: &CStr, [table, scope, kind]: [u8; 3]) -> io::Result<()> {
+    const RTAX_CC_ALGO: u16 = 16;
+    // Every value is a multiple of four bytes long, so none needs padding.
+    let attribute = |name: u16, value: &[u8]| {
+        [&(4 + value.len() as u16).to_ne_bytes()[..], &name.to_ne_bytes(), value].concat()
+    };
+    // SAFETY: the name ends with a zero.
+    let index = unsafe { libc::if_nametoindex(device.as_ptr()) };
+    let flags = (libc::NLM_F_REQUEST | libc::NLM_F_ACK | libc::NLM_F_CREATE | libc::NLM_F_REPLACE) as u16;
+    // An `nlmsghdr` without its length, an `rtmsg`, and the attributes.
+    let message = [
+        &libc::RTM_NEWROUTE.to_ne_bytes()[..],
+        &flags.to_ne_bytes(),
+        &[0; 8],
+        &[libc::AF_INET as u8, 32, 0, 0, table, libc::RTPROT_BOOT, scope, kind, 0, 0, 0, 0],
+        &attribute(libc::RTA_DST, &to.octets()),
+        &attribute(libc::RTA_OIF, &index.to_ne_bytes()),
+        &attribute(libc::RTA_METRICS, &attribute(RTAX_CC_ALGO, b"cubic\0\0\0")),
+    ]
+    .concat();
+    // SAFETY: the call takes no pointer.
+    let fd =
+        unsafe { libc::socket(libc::AF_NETLINK, libc::SOCK_RAW | libc::SOCK_CLOEXEC, libc::NETLINK_ROUTE) };
+    check(fd)?;
+    // SAFETY: nothing else owns the new descriptor.
+    let mut socket = unsafe { File::from_raw_fd(fd) };
+    socket.write_all(&[&(4 + message.len() as u32).to_ne_bytes()[..], &message].concat())?;
+    // The response has a header, and then a negative errno or zero.
+    let mut response = [0; 20];
+    socket.read_exact(&mut response)?;
+    let [.., a, b, c, d] = response;
+    match i32::from_ne_bytes([a, b, c, d]) {
+        0 => Ok(()),
+        code => Err(io::Error::from_raw_os_error(-code)),
+    }
 }
 
 pub fn wait_until_readable(device: &File, timeout_ms: i32) {

@@ -4,16 +4,19 @@
 //! starts inherit. There, a connection to [`FAR`] reaches the local listener on that port across the network,
 //! and one to 127.0.0.1 reaches it at once. So nodes listen on 0.0.0.0, and advertise `FAR` to one another.
 //!
-//! The kernel's own TCP runs at both ends. There is no jitter and no limit on bandwidth, and up to 64 KiB of
+//! The kernel's own TCP runs at both ends, with Linux's defaults whatever the machine has: CUBIC, slow start
+//! after idle, and the buffers' limits. There is no jitter and no limit on bandwidth, and up to 64 KiB of
 //! segments cross, or are lost, as one packet.
 //!
 //! Invariant: packets leave in the order of their arrival.
 
 mod device;
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::net::Ipv4Addr;
+use std::sync::Mutex;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
 use std::sync::mpsc::{self, Receiver, SyncSender};
@@ -35,6 +38,8 @@ pub struct Wan {
     lost_per_million: AtomicU32,
     lost_count: AtomicU64,
     is_stopping: AtomicBool,
+    /// The source ports of the connections that were opened since the others were forgotten.
+    known_ports: Mutex<Option<BTreeSet<u16>>>,
 }
 
 /// A packet and the time of its delivery.
@@ -45,6 +50,7 @@ type InFlight = (Instant, Vec<u8>);
 pub fn run<T: Send>(work: impl FnOnce(&Wan) -> T + Send) -> io::Result<T> {
     let in_namespace = || {
         let (device, wan) = (device::create_in_new_namespace(NEAR)?, Wan::default());
+        device::use_tcp_defaults(FAR)?;
         let (sender, receiver) = mpsc::sync_channel(IN_FLIGHT_COUNT_MAX);
         Ok(std::thread::scope(|scope| {
             scope.spawn(|| wan.take_packets(&device, sender));
@@ -67,9 +73,24 @@ impl Wan {
         self.lost_per_million.store(per_million, Relaxed);
     }
 
+    /// Silently drops the packets of all open connections from now on, as a firewall that has lost its state.
+    pub fn forget_connections(&self) {
+        *self.known_ports.lock().expect("no holder panics") = Some(BTreeSet::new());
+    }
+
     /// The packets that were dropped so far.
     pub fn lost_count(&self) -> u64 {
         self.lost_count.load(Relaxed)
+    }
+
+    fn is_forgotten(&self, packet: &[u8]) -> bool {
+        const SYN: u8 = 2;
+        let Some(known) = &mut *self.known_ports.lock().expect("no holder panics") else { return false };
+        // The kernel sends no IP options.
+        let Some(tcp) = packet[device::HEADER_SIZE + 20..].first_chunk::<20>() else { return false };
+        let ports = [0, 2].map(|at| u16::from_be_bytes([tcp[at], tcp[at + 1]]));
+        known.extend((tcp[13] == SYN).then_some(ports[0]));
+        !ports.iter().any(|port| known.contains(port))
     }
 
     fn take_packets(&self, mut device: &File, in_flight: SyncSender<InFlight>) {
@@ -85,7 +106,9 @@ impl Wan {
             random ^= random << 13;
             random ^= random >> 7;
             random ^= random << 17;
-            if random % 1_000_000 < u64::from(self.lost_per_million.load(Relaxed)) {
+            if random % 1_000_000 < u64::from(self.lost_per_million.load(Relaxed))
+                || self.is_forgotten(&packet)
+            {
                 self.lost_count.fetch_add(1, Relaxed);
                 continue;
             }
