@@ -48,6 +48,8 @@ pub enum Ended {
     /// It has not read its responses.
     Unread,
     Evicted,
+    /// A follower needs a connection with a longer retransmission timeout.
+    SlowStarts,
     ListenerRemoved,
     Unwatched,
 }
@@ -87,6 +89,9 @@ impl Ended {
             Self::Waiting => "its requests have waited for long, and queued.max.request.bytes is used up",
             Self::Unread => "the client does not read its responses",
             Self::Evicted => "max.connections is exceeded, and this is the least recently used connection",
+            Self::SlowStarts => {
+                "TCP slow start delays large responses to this follower, which will reconnect"
+            }
             Self::ListenerRemoved => LISTENER_CLOSED,
             Self::Unwatched => UNWATCHED,
         })

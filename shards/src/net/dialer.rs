@@ -70,7 +70,9 @@ impl Dialer {
         let work = move || {
             sys::thread::set_affinity(&cpus);
             let result = connect(&address, timeout, &notify).and_then(|(socket, peer)| match tls {
-                Some(tls) => Ok((secure(socket, &address, &tls, timeout)?, peer)),
+                Some(tls) => {
+                    Ok((secure(socket, &address, &tls, timeout).inspect_err(|_| HOSTS.demote(peer))?, peer))
+                }
                 None => Ok((socket.into(), peer)),
             });
             inbox.put(Command::Dialed { token, frame_size_max, result });
@@ -94,9 +96,10 @@ fn connect(
         notify(CoreId(0), LogLine::new(Level::Warn, message, fields).into());
     });
     addresses.iter_mut().for_each(|found| found.set_port(address.port));
+    HOSTS.sort(&mut addresses);
     let timeout = if is_stale { timeout.min(STALE_TIMEOUT) } else { timeout };
     let share = timeout.checked_div(addresses.len() as u32).ok_or(DialError::Unresolved)?;
-    first_connection(addresses.into_iter(), |address| open(address, share))
+    first_connection(addresses.into_iter(), |to| open(to, share).inspect_err(|_| HOSTS.demote(to)))
         // A refusal can fence a broker, and the last address may no longer be the broker's.
         .map_err(|error| if is_stale { DialError::Unresolved } else { error })
 }
@@ -153,6 +156,7 @@ fn open(address: SocketAddr, timeout: Duration) -> io::Result<OwnedFd> {
     let socket = sys::net::tcp_socket(address)?;
     // The handshake gives the connection its first timeout.
     sys::tcp::shorten_retransmission_timeout(&socket);
+    sys::tcp::hasten_acknowledgements(&socket);
     sys::net::connect(&socket, address, timeout)?;
     // TCP self-connect: if a local port has no listener, the kernel may pick it as the source port.
     let local = sys::net::local_address(&socket)?;
@@ -160,6 +164,8 @@ fn open(address: SocketAddr, timeout: Duration) -> io::Result<OwnedFd> {
         return Err(io::ErrorKind::ConnectionRefused.into());
     }
     sys::net::prepare(&socket, None);
+    // Before the handshake, this would shorten `socket.connection.setup.timeout.ms`.
+    sys::tcp::detect_lost_peer(&socket);
     Ok(socket)
 }
 

@@ -2,7 +2,6 @@
 
 pub mod acceptor;
 pub mod close_log;
-mod congestion;
 pub mod conn;
 pub mod connection_quotas;
 pub mod dialer;
@@ -17,6 +16,7 @@ pub mod names;
 pub mod output;
 pub mod rates;
 mod renewal;
+mod retransmission;
 pub mod schedule;
 pub mod sockets;
 pub mod stores;

@@ -34,6 +34,7 @@ use crate::backend::{Backend, Bell, Readiness, WatchKey};
 use crate::buffers::Buffers;
 use crate::net::close_log::CloseLog;
 use crate::net::conn::{Conn, Ended, UNWATCHED};
+use crate::net::hosts::HOSTS;
 use crate::net::input::Received;
 use crate::net::links::Links;
 use crate::net::load::Load;
@@ -330,12 +331,14 @@ impl Sockets {
             }
             let has_request = events.len() > frames_before;
             if has_request {
-                if let Some(link) = &mut conn.link
-                    && conn.listener.is_some()
-                    && let Some(event) =
-                        link.on_request(conn.transport.socket.as_fd(), conn.responded_at, now)
-                {
-                    events.insert(frames_before, event);
+                if let Some(link) = &mut conn.link {
+                    link.has_received_frame = true;
+                    if conn.listener.is_some()
+                        && let Some(event) =
+                            link.on_request(conn.transport.socket.as_fd(), conn.responded_at, now)
+                    {
+                        events.insert(frames_before, event);
+                    }
                 }
                 conn.requested_at = now;
             }
@@ -560,6 +563,9 @@ impl Sockets {
         if let Some(listener) = conn.listener {
             self.traffic[usize::from(listener.0)].sent += moved as u64;
         }
+        if conn.link.as_mut().is_some_and(|link| link.on_sent(conn.transport.socket.as_fd(), moved, now)) {
+            return self.close(id, Ended::SlowStarts, backend, events);
+        }
         conn.active_at = now;
         self.timing.on_flushed(conn);
         conn.input.adapt_share(outcome == Flushed::All);
@@ -588,6 +594,9 @@ impl Sockets {
         let Some(mut conn) = self.table.remove(id) else { return };
         if let Some(link) = &mut conn.link {
             self.links.remove(id, link, conn.transport.socket.as_fd());
+            if conn.listener.is_none() && !link.has_received_frame {
+                HOSTS.demote(conn.address);
+            }
         }
         match ended {
             Ended::Idle => self.closed_idle += 1,
@@ -623,7 +632,11 @@ impl Sockets {
             }
             _ => fields.extend(conn.input.error.as_ref().map(|error| ("error", error.to_string()))),
         }
-        let level = if ended == Ended::ListenerRemoved { Level::Info } else { Level::Warn };
+        let level = if matches!(ended, Ended::ListenerRemoved | Ended::SlowStarts) {
+            Level::Info
+        } else {
+            Level::Warn
+        };
         self.close_log.log(level, fields, reason);
     }
 
@@ -719,14 +732,10 @@ fn is_drained(conn: &Conn) -> bool {
 
 /// Schedules a flush for this turn, and pauses reading if the send backlog is too large.
 fn on_queued(conn: &mut Conn, now: Mono, to_flush: &mut Vec<ConnId>) {
-    if let Some(link) = &mut conn.link {
-        let socket = conn.transport.socket.as_fd();
-        if let Some(congestion) = &mut link.congestion {
-            congestion.on_queued(socket, conn.output.has_large_backlog(), now);
-        }
-        if conn.listener.is_some() {
-            link.on_response(socket, now);
-        }
+    if let Some(link) = &mut conn.link
+        && conn.listener.is_some()
+    {
+        link.on_response(conn.transport.socket.as_fd(), now);
     }
     conn.responded_at = now;
     let (unsent, pieces) = conn.backlog();

@@ -10,18 +10,22 @@ use super::net::{option, set_option, tcp_socket};
 /// From Linux 6.15 on.
 const TCP_RTO_MIN_US: i32 = 45;
 const TCP_DELACK_MAX_US: i32 = 46;
-/// From Linux 5.14 on. Its bits say which buffers have a fixed size.
+/// From Linux 5.15 on. Its bits say which buffers have a fixed size.
 const SO_BUF_LOCK: i32 = 72;
 const SEND_LOCK: i32 = 1;
 const RECEIVE_LOCK: i32 = 2;
 
 /// The kernel takes no less than two timer ticks: 8 ms at 250 Hz, and 20 ms at 100 Hz.
-const RTO_MIN_US: [i32; 2] = [8_000, 20_000];
+pub const SHORT_TIMEOUT: Duration = Duration::from_millis(8);
+const RTO_MIN_US: [i32; 2] = [SHORT_TIMEOUT.as_micros() as i32, 20_000];
 /// An acknowledgement must arrive before the other end's timeout. With a slower timer the kernel rejects
 /// this, and stays a tick below the timeout by itself.
 const DELACK_MAX_US: i32 = 4_000;
 /// Kafka's default for both buffers, which its sample files repeat.
 const SAMPLE_BUFFER_SIZE: i32 = 102_400;
+/// An idle link is probed after so many seconds, and then every second.
+const KEEPALIVE_IDLE_SECONDS: i32 = 2;
+const USER_TIMEOUT_MS: i32 = 5_000;
 
 /// Parts of `tcp_info`. The counters are of the connection's whole life, and wrap.
 #[derive(Clone, Copy, Default, Debug)]
@@ -40,14 +44,20 @@ pub struct TcpInfo {
     pub is_timed_out: bool,
     /// For how long data has waited because the other end did not read.
     pub window_limited: Duration,
+    /// The retransmission timeout, which includes the round trip.
+    pub timeout: Duration,
+    pub congestion_window_size: usize,
 }
 
 /// Makes a lost packet cost the round trip and about 10 ms, not 200 ms. Only the timeout shows the loss
 /// of the last packet of a burst. On a connected socket, it falls within about ten round trips. Returns
 /// whether the kernel has the option.
 pub fn shorten_retransmission_timeout(socket: &impl AsRawFd) -> bool {
-    let _ = set_option(socket, libc::IPPROTO_TCP, TCP_DELACK_MAX_US, DELACK_MAX_US);
     RTO_MIN_US.iter().any(|us| set_option(socket, libc::IPPROTO_TCP, TCP_RTO_MIN_US, *us).is_ok())
+}
+
+pub fn hasten_acknowledgements(socket: &OwnedFd) {
+    let _ = set_option(socket, libc::IPPROTO_TCP, TCP_DELACK_MAX_US, DELACK_MAX_US);
 }
 
 /// Whether a node can shorten the retransmission timeout of its connections on this kernel.
@@ -59,7 +69,7 @@ pub fn can_shorten_retransmission_timeout() -> bool {
 /// Tunes a connection that another node has opened. Its buffers return to the kernel's tuning, unless the
 /// operator has made them larger than in Kafka's sample: that size allows 10 MB/s over 20 ms.
 pub fn tune_accepted_link(socket: &OwnedFd) {
-    shorten_retransmission_timeout(socket);
+    hasten_acknowledgements(socket);
     let Ok(mut locks) = option(socket, libc::SOL_SOCKET, SO_BUF_LOCK) else { return };
     for (name, lock) in [(libc::SO_SNDBUF, SEND_LOCK), (libc::SO_RCVBUF, RECEIVE_LOCK)] {
         // The kernel doubles the size that it is given.
@@ -70,24 +80,12 @@ pub fn tune_accepted_link(socket: &OwnedFd) {
     let _ = set_option(socket, libc::SOL_SOCKET, SO_BUF_LOCK, locks);
 }
 
-/// The name of a congestion control algorithm, padded with zeros.
-pub type Algorithm = [u8; 16];
-
-pub fn congestion_control(socket: BorrowedFd<'_>) -> Option<Algorithm> {
-    let mut name = Algorithm::default();
-    let (to, mut len) = (name.as_mut_ptr().cast(), name.len() as libc::socklen_t);
-    // SAFETY: the kernel writes at most `len` bytes into `name`.
-    let result = unsafe {
-        libc::getsockopt(socket.as_raw_fd(), libc::IPPROTO_TCP, libc::TCP_CONGESTION, to, &raw mut len)
-    };
-    (result == 0).then_some(name)
-}
-
-/// Returns false if the kernel lacks the algorithm, or does not allow it.
-pub fn set_congestion_control(socket: BorrowedFd<'_>, name: &[u8]) -> bool {
-    let (from, len) = (name.as_ptr().cast(), name.len() as libc::socklen_t);
-    // SAFETY: the kernel reads at most `len` bytes of `name`.
-    unsafe { libc::setsockopt(socket.as_raw_fd(), libc::IPPROTO_TCP, libc::TCP_CONGESTION, from, len) == 0 }
+/// Breaks a connection whose peer's kernel has stopped acknowledging, as behind a firewall that has forgotten
+/// the connection. A slow or paused process keeps it, unless its receive buffer stays full for as long.
+pub fn detect_lost_peer(socket: &OwnedFd) {
+    let _ = set_option(socket, libc::IPPROTO_TCP, libc::TCP_KEEPIDLE, KEEPALIVE_IDLE_SECONDS);
+    let _ = set_option(socket, libc::IPPROTO_TCP, libc::TCP_KEEPINTVL, 1);
+    let _ = set_option(socket, libc::IPPROTO_TCP, libc::TCP_USER_TIMEOUT, USER_TIMEOUT_MS);
 }
 
 /// How long ago the last data arrived (`tcpi_last_data_recv`).
@@ -108,6 +106,8 @@ pub fn info(socket: BorrowedFd<'_>) -> Option<TcpInfo> {
         segments: words[39],
         retransmissions: words[25],
         duplicates: words[54],
+        timeout: Duration::from_micros(words[2].into()),
+        congestion_window_size: words[20] as usize * words[4] as usize,
         is_timed_out: words[0].to_ne_bytes()[2] > 0,
         window_limited: Duration::from_micros(u64::from_ne_bytes(window_limited_us)),
     })
@@ -155,5 +155,26 @@ mod tests {
                 "{send:?} {receive:?}"
             );
         }
+    }
+
+    #[test]
+    fn link_with_a_full_receive_buffer_breaks_only_once_its_peer_has_stopped_reading() {
+        use std::io::{Read, Write};
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+        let near = std::net::TcpStream::connect(listener.local_addr().expect("it is bound"));
+        let near = OwnedFd::from(near.expect("it listens"));
+        shorten_retransmission_timeout(&near);
+        detect_lost_peer(&near);
+        let (mut near, mut far) = (std::net::TcpStream::from(near), listener.accept().expect("it waits").0);
+        let writer = std::thread::spawn(move || {
+            std::iter::repeat_with(|| near.write(&[0; 4096])).find_map(Result::err)
+        });
+        for _ in 0..USER_TIMEOUT_MS / 1000 + 2 {
+            std::thread::sleep(Duration::from_secs(1));
+            far.read_exact(&mut vec![0; 1 << 20]).expect("the connection lasts");
+        }
+        assert!(!writer.is_finished());
+        let error = writer.join().expect("it does not panic");
+        assert_eq!(error.map(|it| it.kind()), Some(std::io::ErrorKind::TimedOut));
     }
 }

@@ -19,6 +19,7 @@ pub struct Socket {
     /// The lower bound of the retransmission timeout, where the kernel has that option.
     pub timeout_min: Option<Duration>,
     pub timeout: Duration,
+    pub has_cubic: bool,
 }
 
 /// The connections of a process. Needs the right to trace it.
@@ -52,6 +53,7 @@ fn read(stream: &TcpStream) -> Option<Socket> {
         has_fixed_buffer: option(stream, libc::SOL_SOCKET, SO_BUF_LOCK)? != [0],
         timeout_min: option(stream, libc::IPPROTO_TCP, TCP_RTO_MIN_US).map(|[us]| micros(us)),
         timeout: micros(rto_us),
+        has_cubic: option(stream, libc::IPPROTO_TCP, libc::TCP_CONGESTION)? == [u32::from_ne_bytes(*b"cubi")],
     })
 }
 

@@ -4,26 +4,30 @@ use std::os::fd::AsFd;
 
 use broker::messages::ids::ConnId;
 use broker::messages::peer::LinkPeer;
+use protocol::Mono;
 
 use super::Sockets;
-use crate::net::congestion::Congestion;
 use crate::net::links::Link;
+use crate::net::retransmission::{RESTARTS_AFTER_IDLE, Timeout};
 use crate::reports::LinkReport;
 use crate::sys;
 
 impl Sockets {
     /// A connection keeps its first peer.
-    pub fn set_link(&mut self, id: ConnId, peer: Option<LinkPeer>) {
+    pub fn set_link(&mut self, id: ConnId, peer: Option<LinkPeer>, now: Mono) {
         let Some(conn) = self.table.get(id) else { return };
-        match &conn.link {
-            Some(link) if link.peer.is_some() || peer.is_none() => return,
-            // The dialer has tuned an outbound connection.
-            None if conn.listener.is_some() => sys::tcp::tune_accepted_link(&conn.transport.socket),
-            _ => {}
+        if conn.link.as_ref().is_some_and(|link| link.peer.is_some() || peer.is_none()) {
+            return;
         }
         let link = conn.link.insert(Box::new(Link::new(peer)));
-        if let Some(LinkPeer::Broker(_)) = link.peer {
-            link.congestion = Congestion::of(conn.transport.socket.as_fd());
+        // The dialer has tuned an outbound connection.
+        if conn.listener.is_some() {
+            sys::tcp::tune_accepted_link(&conn.transport.socket);
+            if matches!(link.peer, Some(LinkPeer::Broker(_))) && *RESTARTS_AFTER_IDLE {
+                link.timeout = Some(Timeout::new(now));
+            } else {
+                sys::tcp::shorten_retransmission_timeout(&conn.transport.socket);
+            }
         }
         self.links.insert(id, link);
     }

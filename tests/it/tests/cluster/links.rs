@@ -1,11 +1,13 @@
-//! Connections between nodes across a network with delay and loss: their tuning, their metrics, and the cause
-//! of requests that wait for them.
+//! Connections between nodes across a network with delay and loss: their tuning and timeouts, their metrics,
+//! and the cause of requests that wait for them.
 
 use crate::hung_disk::{patient, produce};
 use crate::zones::{ONE_EACH, Zones};
 use it::cluster::{BOTH, BROKER, Cluster, eventually, poll, wait_until};
+use it::node::Node;
 use it::scrape::Scrape;
 use it::sockets::{self, Socket};
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 use wan::{FAR, Wan};
@@ -13,6 +15,104 @@ use wan::{FAR, Wan};
 const ROUND_TRIP: Duration = Duration::from_millis(4);
 /// Linux's least retransmission timeout, unless it is lowered.
 const USUAL_TIMEOUT: Duration = Duration::from_millis(200);
+
+const SLOW_START: &str = "TCP slow start delays large responses";
+/// Only TCP can then end a connection, and every write needs all replicas.
+const NO_TIMEOUTS: [(&str, &str); 5] = [
+    ("corelog.shards", "1"),
+    ("min.insync.replicas", "3"),
+    ("broker.session.timeout.ms", "600000"),
+    ("replica.socket.timeout.ms", "600000"),
+    ("replica.lag.time.max.ms", "600000"),
+];
+
+/// A node's connections across the network. Skips the test without the right to trace it.
+fn links_of(node: &Node) -> Option<Vec<Socket>> {
+    let all = sockets::of(node.pid().expect("it runs"));
+    let all =
+        all.map_err(|error| skips::not_applicable(&format!("needs the right to trace a node: {error}")));
+    Some(Vec::from_iter(all.ok()?.into_iter().filter(|it| it.peer.ip().to_canonical() == FAR)))
+}
+
+/// Node 2 leads. Small writes shorten its timeouts, and then a producer sends large batches with pauses until
+/// `is_done`, which also gets the number of the followers' connections with Linux's timeout.
+fn send_batches_with_pauses(assignment: &str, is_done: impl Fn(&Node, usize) -> bool + Send) {
+    let zones = Zones::format("pauses", [BOTH, BROKER, BROKER], &NO_TIMEOUTS);
+    zones.run(Duration::from_millis(40), assignment, move |_, zones| {
+        let leader = &zones.cluster[2];
+        let Some(links) = links_of(leader) else { return };
+        assert!(links.iter().all(|it| it.has_cubic), "the network has Linux's defaults: {links:#?}");
+        if links.iter().any(|it| it.timeout_min.is_none()) {
+            return skips::not_applicable("needs Linux 6.15");
+        }
+        let count = |holds: fn(&Socket) -> bool| {
+            let links = links_of(leader).expect("it can be traced");
+            links.iter().filter(|it| it.local.port() == leader.address().port() && holds(it)).count()
+        };
+        let mut client = patient(leader.address());
+        wait_until("both followers get the short timeout", || {
+            produce(&mut client, "t", 0, 100);
+            count(|it| it.timeout < USUAL_TIMEOUT / 2) >= 2
+        });
+        let mut send = || {
+            std::thread::sleep(Duration::from_millis(100));
+            produce(&mut client, "t", 0, 100_000).expect("all replicas are in sync");
+            is_done(leader, count(|it| it.timeout >= USUAL_TIMEOUT && it.timeout_min >= Some(USUAL_TIMEOUT)))
+        };
+        wait_until("both followers have a connection with Linux's timeout", &mut send);
+        assert!((0..30).all(|_| send()), "{:#?}", links_of(leader));
+    });
+}
+
+#[test]
+fn heavy_partition_is_replicated_with_linuxs_retransmission_timeout() {
+    send_batches_with_pauses("2:1:3,2:1:3", |leader, count| {
+        count >= 2 && leader.times_logged(SLOW_START) <= 2
+    });
+}
+
+#[test]
+fn connection_with_the_short_timeout_is_replaced_once_if_it_comes_to_carry_large_batches() {
+    // A partition that is alone stays on the connection of the light ones.
+    send_batches_with_pauses("2:1:3", |leader, count| {
+        count >= 2 && (1..=2).contains(&leader.times_logged(SLOW_START))
+    });
+}
+
+#[test]
+fn followers_reconnect_after_a_firewall_has_forgotten_their_connections() {
+    let zones = Zones::format("forgotten", [BOTH, BROKER, BROKER], &NO_TIMEOUTS);
+    zones.run(ROUND_TRIP, "2:1:3", |wan, zones| {
+        let mut client = patient(zones.cluster[2].address());
+        eventually("a record is replicated", || produce(&mut client, "t", 0, 100));
+        wan.forget_connections();
+        eventually("a record is replicated again", || produce(&mut client, "t", 0, 100));
+        assert!(wan.lost_count() > 0);
+    });
+}
+
+#[test]
+fn follower_keeps_its_connection_to_a_distant_leader_that_is_paused() {
+    let zones = Zones::format("paused", [BOTH, BROKER, BROKER], &NO_TIMEOUTS);
+    zones.run(ROUND_TRIP, "2:1:3", |wan, zones| {
+        let (leader, follower) = (&zones.cluster[2], &zones.cluster[3]);
+        let mut client = patient(leader.address());
+        let ports = || {
+            let links =
+                links_of(follower)?.into_iter().filter(|it| it.peer.port() == leader.address().port());
+            Some(BTreeSet::from_iter(links.map(|it| it.local.port())))
+        };
+        eventually("a record is replicated", || produce(&mut client, "t", 0, 100));
+        let Some(before) = ports() else { return };
+        wan.set_round_trip(Duration::from_millis(600));
+        eventually("a record is replicated over the distance", || produce(&mut client, "t", 0, 100));
+        leader.signal("STOP");
+        std::thread::sleep(Duration::from_secs(9));
+        leader.signal("CONT");
+        eventually("a record is replicated after the pause", || produce(&mut client, "t", 0, 100));
+        assert!(!before.is_empty() && ports().is_some_and(|after| after.is_superset(&before)), "{before:?}");
+    });
+}
 
 /// Gives the test the admin listeners too.
 fn across_a_network(test: impl FnOnce(&Wan, &Cluster, [SocketAddr; 3]) + Send) {

@@ -1,11 +1,13 @@
-//! Brokers that reach each other by name, while DNS lags or is down. A hosts file in each broker's mount
-//! namespace is its only source of names.
+//! Brokers that reach each other by name, while DNS lags, is down or has several addresses. A hosts file in
+//! each broker's mount namespace is its only source of names.
 
 use client::ProduceOptions;
 use it::cluster::{BROKER, CONTROLLER, Cluster, Voters, connect, eventually};
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp};
+use std::net::TcpListener;
 use std::process::Command;
+use std::sync::mpsc;
 
 const BROKERS: [i32; 2] = [2, 3];
 
@@ -24,7 +26,10 @@ fn up(word: &str, hosts: &str) -> Option<Cluster> {
     let file = cluster[1].folder().file("nsswitch.conf", "hosts: files\n");
     let within = || {
         let mut command = Command::new("unshare");
-        command.args(["-Urm", "sh", "-c", MOUNT]).arg(file.parent().expect("it is in a folder"));
+        command
+            .env("RESOLV_MULTI", "on")
+            .args(["-Urm", "sh", "-c", MOUNT])
+            .arg(file.parent().expect("it is in a folder"));
         command
     };
     if !within().arg("true").status().is_ok_and(|status| status.success()) {
@@ -79,7 +84,37 @@ fn new_partitions_replicate_on_every_shard_while_dns_is_down() {
     cluster.create("old", 2, 2);
     replicates(&cluster, "old");
     resolve(&cluster, "");
+    // The brokers reuse a lookup for this long.
+    std::thread::sleep(std::time::Duration::from_secs(1));
     cluster.create("new", 8, 2);
     replicates(&cluster, "new");
     assert!(BROKERS.iter().any(|id| cluster[*id].times_logged("using its last address") == 1));
+}
+
+/// Accepts connections on the brokers' port and closes them. The receiver gets a message for each.
+fn dead_balancer(cluster: &Cluster, host: &str) -> std::io::Result<mpsc::Receiver<()>> {
+    let listener = TcpListener::bind((host, cluster[2].external().port()))?;
+    let (sender, accepted) = mpsc::channel();
+    std::thread::spawn(move || listener.incoming().try_for_each(|_| sender.send(())));
+    Ok(accepted)
+}
+
+#[test]
+fn followers_take_the_ipv4_address_of_a_name_with_both_families() {
+    let hosts = "::1 n2.test n3.test\n127.0.0.22 n2.test\n127.0.0.23 n3.test\n";
+    let Some(cluster) = up("dns-families", hosts) else { return };
+    let Ok(accepted) = dead_balancer(&cluster, "::1") else { return it::skipped("it needs IPv6") };
+    cluster.create("t", 2, 2);
+    replicates(&cluster, "t");
+    assert_eq!(accepted.try_iter().count(), 0);
+}
+
+#[test]
+fn followers_take_the_next_address_after_one_that_accepts_and_closes() {
+    let hosts = "127.0.0.2 n2.test n3.test\n127.0.0.22 n2.test\n127.0.0.23 n3.test\n";
+    let Some(cluster) = up("dns-dead", hosts) else { return };
+    let accepted = dead_balancer(&cluster, "127.0.0.2").expect("the port is reserved");
+    cluster.create("t", 2, 2);
+    replicates(&cluster, "t");
+    assert!(accepted.try_iter().count() > 0);
 }
