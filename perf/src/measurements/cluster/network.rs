@@ -7,7 +7,7 @@
 //! Invariants:
 //! - a round counts only if it ends with all replicas in sync and the leaders unchanged;
 //! - if a round fails twice, the report has no figure of that side in that row;
-//! - all figures of a report are of one rate.
+//! - all figures of a report are of one rate, except in the row of large batches.
 
 use std::fs::File;
 use std::io;
@@ -55,12 +55,14 @@ pub struct Run {
     pub settings: Vec<(&'static str, String)>,
 }
 
-/// A state of the network.
+/// A state of the network, and its load.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Row {
     pub name: &'static str,
     round_trip_ms: u64,
     lost_per_million: u32,
+    /// One producer sends large batches with pauses, whatever the rate.
+    has_batches: bool,
 }
 
 /// Three running nodes with their topic.
@@ -86,13 +88,15 @@ pub(crate) enum Flaw {
     Busy,
 }
 
-const NO_DELAY: Row = Row { name: "0ms", round_trip_ms: 0, lost_per_million: 0 };
+const NO_DELAY: Row = Row { name: "0ms", round_trip_ms: 0, lost_per_million: 0, has_batches: false };
 pub const ONE_MS: Row = Row { name: "1ms", round_trip_ms: 1, ..NO_DELAY };
 const ONE_MS_LOSS: Row = Row { name: "1ms-loss", lost_per_million: 100, ..ONE_MS };
 pub(crate) const TEN_MS: Row = Row { name: "10ms", round_trip_ms: 10, ..NO_DELAY };
 const TEN_MS_LOSS: Row = Row { name: "10ms-loss", round_trip_ms: 10, ..ONE_MS_LOSS };
-/// In the order of a run. The README's row comes last, when Kafka is warmest.
-pub const ROWS: [Row; 5] = [TEN_MS_LOSS, TEN_MS, ONE_MS_LOSS, NO_DELAY, ONE_MS];
+const TEN_MS_BATCHES: Row = Row { name: "10ms-batches", has_batches: true, ..TEN_MS };
+/// In the order of a run. The README's row comes late, when Kafka is warmest. Large batches come last, since
+/// Corelog's followers then fetch the partition on another connection.
+pub const ROWS: [Row; 6] = [TEN_MS_LOSS, TEN_MS, ONE_MS_LOSS, NO_DELAY, ONE_MS, TEN_MS_BATCHES];
 
 /// The share of all CPUs that the nodes, the generator and the network used.
 const USED: &str = "used_percent";
@@ -108,6 +112,9 @@ const PUBLISHED_ROUNDS_MIN: usize = 3;
 const LOWER_RATES: [f64; 5] = [800.0, 600.0, 450.0, 300.0, 200.0];
 const CHOICE_SECONDS: f64 = 3.0;
 const VALUE_SIZE: usize = 1024;
+const BATCH_RECORDS_COUNT: usize = 100;
+/// Longer than a short retransmission timeout, and shorter than Linux's.
+const BATCH_INTERVAL_SECONDS: f64 = 0.15;
 const WARM_VALUE_SIZE: usize = 100;
 /// A connection sends one request in this time, which is longer than any usual write.
 const CONNECTION_INTERVAL_SECONDS: f64 = 0.05;
@@ -162,7 +169,8 @@ fn begin(run: &Run) -> io::Result<Report> {
     let method = format!(
         "A fixed rate of 1 KiB requests with `acks=all`, each alone on its connection. Partitions: {partitions}, with three \
          replicas and one shard a node. A row names the round trip between the nodes; with `loss`, one packet in 10,000 is \
-         lost. The clients are near, and all processes share all CPUs. {rounds} rounds of {readme_seconds} s in `1ms`, and of \
+         lost. `batches` has a request of 100 KiB every 150 ms instead. TCP has Linux's defaults. \
+         The clients are near, and all processes share all CPUs. {rounds} rounds of {readme_seconds} s in `1ms`, and of \
          {seconds} s in the other rows. The bare server sends without waiting. `cpu_percent` is of one core, for the three \
          nodes; `used_percent` is of all CPUs, for the nodes, the generator and the network.{}",
         if cfg!(debug_assertions) { unoptimised } else { "" }
@@ -176,6 +184,7 @@ fn begin(run: &Run) -> io::Result<Report> {
         report.goal(row.name, "p50_ms", Against::Side(Server::Bare.name()), AtMost(1.25));
         report.goal(row.name, "p99_ms", Against::Side(Server::Bare.name()), AtMost(1.5));
     }
+    report.goal(TEN_MS_BATCHES.name, "p50_ms", Against::Side(Server::Bare.name()), AtMost(1.25));
     report.goal(ONE_MS.name, "cpu_percent", Against::Row(NO_DELAY.name), AtMost(1.15));
     if let Some(version) = report.fields["corelog"].as_str() {
         report.note(format!("Corelog is {}: `{version}`.", binary::name(&report.fields)));
@@ -206,7 +215,7 @@ fn measure_kafka(run: &mut Run, wan: &Wan, report: &mut Report) -> io::Result<Ve
     let mut warmed = run.baseline.warm_on(&cluster.running().collect::<Vec<_>>(), || retried(pass))?;
     if run.may_lower_rate {
         run.rate = choose_rate(run.rate, |rate| {
-            kafka.round(&Run { rate, ..run.clone() }, wan, LEAD_SECONDS, CHOICE_SECONDS)
+            kafka.round(&Run { rate, ..run.clone() }, wan, ONE_MS, LEAD_SECONDS, CHOICE_SECONDS)
         });
     }
     let rows = warmed.during(|| {
@@ -318,7 +327,7 @@ fn measure_row(run: &Run, wan: &Wan, subjects: &[Subject], row: Row) -> io::Resu
     let seconds = run.seconds_of(row);
     let sides = alternate(run.rounds, subjects.len(), |round, side| {
         let lead_seconds = if round == 0 { ADAPTATION_SECONDS } else { LEAD_SECONDS.min(seconds) };
-        subjects[side].round(run, wan, lead_seconds, seconds)
+        subjects[side].round(run, wan, row, lead_seconds, seconds)
     });
     if signals::is_stopped() { Err(io::ErrorKind::Interrupted.into()) } else { Ok(sides) }
 }
@@ -415,9 +424,14 @@ impl Subject {
         Ok(subject)
     }
 
-    fn round(&self, run: &Run, wan: &Wan, lead_seconds: f64, seconds: f64) -> io::Result<Figures> {
+    fn round(&self, run: &Run, wan: &Wan, row: Row, lead_seconds: f64, seconds: f64) -> io::Result<Figures> {
         let [warm, counted] = [lead_seconds, seconds].map(|seconds| (seconds * SECOND as f64) as u64);
-        let load = self.load(run, Until::Time { warm, counted });
+        let mut load = self.load(run, Until::Time { warm, counted });
+        if row.has_batches {
+            load.connections = run.partitions as usize;
+            load.batch = Batch::new(BATCH_RECORDS_COUNT, VALUE_SIZE);
+            load.rate = Some(1.0 / BATCH_INTERVAL_SECONDS);
+        }
         let pids = match &self.nodes {
             Nodes::Brokers(cluster) => cluster.running().map(|node| node.pid).collect(),
             Nodes::Bare(bare) => bare.pids(),
