@@ -65,6 +65,17 @@ test("another broker's page shows its disk, its replicas and its own configs", a
   }
 });
 
+test("a broker's page shows its links to the other brokers", async (tab) => {
+  await tab.go("brokers/1");
+  await tab.click("link", "Links");
+  await eventually(async () => {
+    const rows = (await tab.rows("Links", ["Peer", "Round trip", "Retransmissions", "Pipelined"])).map((row) => row.join(" | "));
+    assert.match(rows[0], /^Broker 2 \| [\d.]+ ms \| [\d,]+ \([\d.]+%\) \| (Yes|No)$/);
+  });
+  const { links } = await (await tab.page.request.get(`${tab.url}api/node/links`)).json();
+  assert.ok(links[0]["fetch-window"] >= 0);
+});
+
 test("an unknown broker is not found", async (tab) => {
   tab.expectFailureOf("broker?");
   for (const id of ["9", "99999999999", "<b>"]) {

@@ -17,7 +17,7 @@ const RECORD = "topics/orders?from=oldest&partition=0&field=customer.city%3DOslo
 const DETAILS = [
   RECORD, "topics/orders/partitions", "topics/orders/groups", "topics/orders/configs", "topics/__consumer_offsets?from=oldest&open=0:0",
   "topics/dlq.orders?from=time&time=0&open=0:1", "groups/billing", "groups/billing/members", "groups/billing/rebalances", "groups/workers/deliveries",
-  "groups/workers/configs", "brokers/1", "brokers/1/configs", "brokers/2/load", "overview?node=2", "overview?period=1h", "cores?node=3", "access?tab=quotas",
+  "groups/workers/configs", "brokers/1", "brokers/1/configs", "brokers/2/load", "brokers/2/links", "overview?node=2", "overview?period=1h", "cores?node=3", "access?tab=quotas",
   "manual/console.md",
 ];
 /** An address, and the buttons on it that open a dialog. */

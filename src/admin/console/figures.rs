@@ -9,7 +9,7 @@ use super::latest::Latest;
 use super::query::{Query, no_route};
 use super::readings::{self, Counters, Interval, Replica, Replicas, image, silent};
 use super::sample::{Latency, Sample};
-use super::{day, slow};
+use super::{day, links, slow};
 use crate::os::wall_clock;
 use crate::services::balancer;
 use crate::view::lag::history::Recorder;
@@ -83,6 +83,7 @@ impl Figures {
             "slow-requests" => slow::list(&self.day, query, &self.facts, wall_clock().0),
             "clients" => self.clients(query),
             "cores" => self.cores(query),
+            "links" => self.links(),
             "topics" => self.topics(query),
             "rebalances" => self.rebalances(query),
             "balancer" => self.balancer(query),
@@ -140,6 +141,11 @@ impl Figures {
     fn clients(&self, query: &Query) -> Result<Value, Failure> {
         let slot = &mut *self.connections.lock().unwrap_or_else(PoisonError::into_inner);
         clients::list(Connections::refresh(slot, &self.observer)?, query, self.facts.node_id)
+    }
+
+    fn links(&self) -> Result<Value, Failure> {
+        let view = View::take(&self.observer, &self.facts, self.lifecycle.state(), Parts::default(), None);
+        Ok(links::list(&tokio::runtime::Handle::current().block_on(view).map_err(|core| silent(core.0))?))
     }
 
     fn lag(&self, query: &Query) -> Value {

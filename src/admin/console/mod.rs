@@ -13,6 +13,7 @@ pub mod config;
 mod day;
 mod figures;
 mod latest;
+mod links;
 mod nodes;
 mod peers;
 mod query;

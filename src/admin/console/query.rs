@@ -50,7 +50,7 @@ impl Query {
             coordinator: None,
         };
         match query.route() {
-            "overview" | "history" | "cores" | "balancer" => permissions.check_cluster()?,
+            "overview" | "history" | "cores" | "links" | "balancer" => permissions.check_cluster()?,
             "problems" | "slow-requests" | "clients" => {
                 query.shows_all_clients = permissions.sees_all_clients()?;
                 query.shows_transactional_ids = permissions.sees_all_names()?;

@@ -161,6 +161,18 @@ export interface NodeCores {
   partitionsCount: number;
 }
 
+/** A row of `GET node/links`: all connections with one peer, a broker's id or a controller's address. Needs Describe on the cluster. */
+export interface Link {
+  role: "broker" | "controller";
+  peer: string;
+  /** Absent after 10 s without traffic. */
+  "round-trip-ms"?: number;
+  "segments-total"?: number;
+  "retransmissions-total"?: number;
+  /** 0 while replication with this broker is not pipelined. */
+  "fetch-window"?: number;
+}
+
 /** Of the partitions that this node leads, per second. */
 export interface TopicLoad {
   name: string;

@@ -22,6 +22,7 @@ export interface Reads {
   "node/slow-requests": [L.SlowRequestsQuery, L.SlowRequests];
   "node/clients": [None, L.Clients];
   "node/cores": [{ limit?: number; shard?: number }, N.NodeCores];
+  "node/links": [None, { links: N.Link[] }];
   "node/topics": [{ topic?: string }, N.NodeTopics];
   "node/rebalances": [{ group: string }, N.Rebalances];
   "node/lag": [{ group: string }, LagHistory];

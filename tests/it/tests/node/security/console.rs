@@ -304,7 +304,7 @@ fn a_user_signs_in_over_tls_and_sees_what_the_acls_allow() {
     );
     let (app, ops) = (browser.sign_in(&form), browser.sign_in(&password("PLAIN", "ops", "o\"ps-secret")));
     assert_eq!(app.get("session").json()["user"], "app");
-    for route in ["node/overview", "node/cores", "node/rebalances?group=private"] {
+    for route in ["node/overview", "node/cores", "node/links", "node/rebalances?group=private"] {
         assert_eq!(app.get(route).error(), "403 denied", "{route}");
     }
     assert_eq!(names(&app.get("node/topics").json()["topics"], "name"), ["public"]);

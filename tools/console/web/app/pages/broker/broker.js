@@ -1,13 +1,15 @@
-// One broker: its problems, figures and disks, and tabs for replicas, load, reassignments and configs.
+// One broker: its problems, figures and disks, and tabs for replicas, load, links, reassignments and configs.
 
 /** @import { BrokerDetails } from "../../../types/brokers.js" */
+/** @import { Link } from "../../../types/node.js" */
 import { configTable } from "../../components/configs.js";
 import { Search } from "../../components/fields.js";
 import { card, page, stats, switcher, toolbar } from "../../components/layout.js";
 import { badge, clipped, inline, muted, replicaList, topicLink } from "../../components/marks.js";
+import { missingNodes } from "../../components/nodes.js";
 import { failure, loaded, noneVisible, notice } from "../../components/notice.js";
 import { dataTable, pageQuery, sortQuery } from "../../components/table.js";
-import { UNKNOWN, bytes, count, sentence } from "../../lib/format.js";
+import { UNKNOWN, bytes, count, duration, percent, sentence } from "../../lib/format.js";
 import { href, param } from "../../lib/location.js";
 import { figuresOf, useNodes } from "../../lib/nodes.js";
 import { mayOnCluster } from "../../lib/permissions.js";
@@ -22,7 +24,7 @@ const TONES = /** @type {const} */ ({ offline: "critical", out_of_sync: "warning
 
 /** @param {{ id: string, tab?: string }} props */
 export function Broker({ id, tab: requested }) {
-  const tabs = ["replicas", ...(mayOnCluster("DESCRIBE") ? ["load", "reassignments"] : []), mayOnCluster("DESCRIBE_CONFIGS") && "configs"].filter((name) => name !== false);
+  const tabs = ["replicas", ...(mayOnCluster("DESCRIBE") ? ["load", "links", "reassignments"] : []), mayOnCluster("DESCRIBE_CONFIGS") && "configs"].filter((name) => name !== false);
   const tab = tabs.find((known) => known === requested) ?? tabs[0];
   const sorted = sortQuery(/** @type {const} */ (["state", "name", "size"]));
   const broker = useGet("broker", { id, ...pageQuery(), ...sorted });
@@ -41,6 +43,7 @@ export function Broker({ id, tab: requested }) {
       switcher("tabs", "Broker", tabs.map((to) => [sentence(to), href(["brokers", id, to]), to === tab])),
       tab === "replicas" && [toolbar(h(Search, { label: "Search topics" })), div({ class: "card" }, replicas(shown, sorted))],
       tab === "load" && h(Plots, { only: shown.id }),
+      tab === "links" && h(Links, { id: shown.id, key: shown.id }),
       tab === "reassignments" && h(Reassignments, { broker: shown.id }),
       tab === "configs" && configs(shown),
     ]),
@@ -53,6 +56,29 @@ export function Broker({ id, tab: requested }) {
  */
 function Alerts({ id }) {
   return figuresOf(useNodes("node/problems", {}, id).data).flatMap(({ problems }) => problems.map(problemNotice));
+}
+
+/** @param {{ id: number }} props */
+function Links({ id }) {
+  return loaded(useNodes("node/links", {}, id), (response) => [
+    missingNodes(response, "links", id),
+    figuresOf(response).map(({ links }) =>
+      div(
+        { class: "card" },
+        dataTable({ rows: links }, { label: "Links", none: "This node has no connection to another node." }, [
+          { title: "Peer", fills: true, cell: (row) => clipped(`${sentence(row.role)} ${row.peer}`) },
+          { title: "Round trip", isNumber: true, cell: (row) => duration(row["round-trip-ms"]) },
+          { title: "Retransmissions", isNumber: true, hint: "Of the TCP segments sent since the start", cell: retransmissions },
+          { title: "Pipelined", hint: "Whether several replica fetches may be in flight", cell: (row) => (row.role === "controller" ? UNKNOWN : row["fetch-window"] ? "Yes" : "No") },
+        ]),
+      ),
+    ),
+  ]);
+}
+
+/** @param {Link} link */
+function retransmissions({ "retransmissions-total": again, "segments-total": all }) {
+  return again === undefined || !all ? UNKNOWN : `${count(again)} (${percent(again / all)})`;
 }
 
 /** @param {BrokerDetails} broker */
