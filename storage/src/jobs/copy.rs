@@ -114,7 +114,7 @@ fn snapshot_at_end(disk: &dyn Disk, closed: &ClosedSegment) -> io::Result<Vec<u8
     let first = files.bases.partition_point(|base| *base <= from).saturating_sub(1);
     for &base in files.bases[first..].iter().take_while(|base| **base < closed.end) {
         let size = files.entry(base, names::LOG).map_or(0, |entry| entry.len as u32);
-        walk_headers(disk, &closed.dir, base, size, &[], |position, header, bytes| {
+        walk_headers(disk, &closed.dir, base..closed.end, size, &[], true, |position, header, bytes| {
             if let Some(batch) = ReplayBatch::of(position, header, bytes).filter(|batch| batch.last >= from) {
                 producers.apply(&batch.info, batch.base, None, false);
             }

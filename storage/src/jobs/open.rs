@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf};
 use protocol::{Map, Offset, ProducerId, Timestamp};
 
 use super::perform::{ignore_missing, write_snapshot_unless_full};
+use super::recover::walk_headers;
 use super::{check, gaps, hole_marks, recover, replay, truncate};
 use crate::config::LogConfig;
 use crate::epochs::Epochs;
@@ -257,7 +258,7 @@ fn open(
     on_progress: &mut dyn FnMut(usize),
 ) -> io::Result<Option<(Loaded, OpenReport)>> {
     let listed = disk.list(dir)?;
-    let interrupted = finish_interrupted(disk, dir, &listed)?;
+    let interrupted = finish_interrupted(disk, dir, &listed, options.clean)?;
     let mut files = if interrupted { Files::list(disk, dir)? } else { Files::of(dir, listed) };
     // A clean directory is only read, because ten thousand of them must not cost a sync each.
     let mut changed = interrupted || !options.clean;
@@ -414,6 +415,7 @@ fn open(
         end,
         recovery_point: end,
         holes: segments.holes,
+        unsure_from: replayed.unsure_from,
         active_complete,
         names_new: false,
     };
@@ -633,7 +635,8 @@ fn distrust_missing_txnindexes(
         }
         let may_have_begun = !has_gaps && before.is_none() && base > Offset::ZERO;
         let mut aborts = false;
-        recover::walk_headers(disk, &files.dir, base, opened.segment.tip.size, holes, |_, header, bytes| {
+        let size = opened.segment.tip.size;
+        walk_headers(disk, &files.dir, base..opened.end, size, holes, false, |_, header, bytes| {
             if header.transactional() && !header.control() {
                 begun.insert(header.producer_id, ());
             } else if let Some(marker) = header.info(bytes).marker {
@@ -651,21 +654,23 @@ fn distrust_missing_txnindexes(
 
 /// Completes or rolls back an interrupted compaction or deletion, by the rules of Kafka's loader. Returns
 /// whether there was anything to do.
-fn finish_interrupted(disk: &dyn Disk, dir: &Path, entries: &[DirEntry]) -> io::Result<bool> {
+fn finish_interrupted(disk: &dyn Disk, dir: &Path, entries: &[DirEntry], is_clean: bool) -> io::Result<bool> {
     let mut changed = false;
     let ending = |suffix: &'static str| entries.iter().filter(move |e| !e.is_dir && e.name.ends_with(suffix));
     let is_kept = |entry: &DirEntry| {
         [SNAPSHOT_DELETED, names::HOLE, names::LOST].iter().any(|it| entry.name.ends_with(it))
     };
     let mut leftovers = ending(names::DELETED).filter(|entry| !is_kept(entry)).peekable();
-    if leftovers.peek().is_some() || ending(names::SWAP).next().is_some() {
-        // The indexes of a segment whose `.log` was being renamed are no evidence of a hole.
+    let is_swapping = ending(names::SWAP).next().is_some();
+    if is_swapping || (!is_clean && leftovers.peek().is_some()) {
+        // The indexes of a segment whose `.log` was being renamed are no evidence of a hole. An index beside
+        // a `.deleted` one of its name is from a finished swap.
         let files = Files::of(dir, entries.to_vec());
+        let has = |name: &str, suffix| files.named(&format!("{name}{suffix}")).is_some();
         let is_renamed = |name: &String| {
             let log = names::leading_offset(name).map(|base| names::segment_file(base, names::LOG));
-            log.is_some_and(|log| {
-                [names::DELETED, names::SWAP].iter().any(|it| files.named(&(log.clone() + it)).is_some())
-            })
+            let is_deleted = |log| has(log, names::DELETED) && (is_swapping || !has(name, names::DELETED));
+            log.as_deref().is_some_and(|log| is_deleted(log) || has(log, names::SWAP))
         };
         let orphans = Vec::from_iter(orphans(&files).into_iter().filter(is_renamed));
         if !orphans.is_empty() {
@@ -782,8 +787,9 @@ fn restore_first_epochs(
 /// Rebuilds the leader epochs from the batches of the segments that start before `end`.
 fn walk_epochs(disk: &dyn Disk, segments: &Segments, dir: &Path, end: Offset) -> io::Result<Epochs> {
     let mut epochs = Epochs::default();
-    for Opened { segment, .. } in segments.loaded.iter().take_while(|opened| opened.segment.base < end) {
-        recover::walk_headers(disk, dir, segment.base, segment.tip.size, &segments.holes, |_, header, _| {
+    for Opened { segment, end, .. } in segments.loaded.iter().take_while(|it| it.segment.base < end) {
+        let (offsets, size) = (segment.base..*end, segment.tip.size);
+        walk_headers(disk, dir, offsets, size, &segments.holes, false, |_, header, _| {
             if header.magic == 2 && epochs.latest().is_none_or(|latest| latest.epoch < header.epoch) {
                 epochs.assign(header.epoch, header.base);
             }

@@ -310,14 +310,7 @@ pub fn scan_corruption(disk: &dyn Disk, work: &CorruptionScan) -> io::Result<Opt
     if is_reached && walk.next_valid(last_from)?.is_none() {
         (position, from) = (last_at, last_from);
     }
-    let next = walk.find_after(position, from, work.end)?;
-    Ok(Some(Hole {
-        from,
-        end: next.map_or(work.end, |(_, header)| header.base),
-        segment: work.segment.base,
-        position: position as u32,
-        position_end: next.map_or(work.upto, |(at, _)| at as u32),
-    }))
+    walk.measure_hole(position, from, work.segment.base..work.end).map(Some)
 }
 
 /// A segment that was emptied from outside is not corrupt. `jobs::missing` handles it like a removed one.

@@ -9,6 +9,7 @@
 //! segment, and the next startup rebuilds the missing files.
 
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 
 use protocol::Offset;
@@ -119,16 +120,11 @@ pub(super) fn segment(
             continue;
         }
         let hole_allowed = task.holes_allowed || end < options.recovery_point;
-        if hole_allowed && let Some((next, header)) = walk.find_after(at, end, limit)? {
-            holes.push(Hole {
-                from: end,
-                end: header.base,
-                segment: base,
-                position: at as u32,
-                position_end: next as u32,
-            });
-            end = header.base;
-            walk.seek(next);
+        let hole = hole_allowed.then(|| walk.measure_hole(at, end, base..limit)).transpose()?;
+        if let Some(hole) = hole.filter(|hole| hole.end < limit) {
+            holes.push(hole);
+            end = hole.end;
+            walk.seek(hole.position_end.into());
             continue;
         }
         if hole_allowed
@@ -233,31 +229,41 @@ fn is_zeros(file: &dyn File, len: u64) -> io::Result<bool> {
     Ok(true)
 }
 
-/// Calls `visit` with the position, header and first bytes of each batch in a segment, outside its holes.
-/// Returns false if it meets other corruption. The file of an empty segment may have been removed.
+/// Calls `visit` with the position, header and first bytes of each batch in a segment with these offsets,
+/// outside its holes. Returns the other corruption that it has passed. A replay needs `checks_crc`, since a
+/// corrupt header could open a transaction that nothing ends. The file of an empty segment may be gone.
 pub(super) fn walk_headers(
     disk: &dyn Disk,
     dir: &Path,
-    base: Offset,
+    Range { start: base, end }: Range<Offset>,
     len: u32,
     holes: &[Hole],
+    checks_crc: bool,
     mut visit: impl FnMut(u64, &Header, &[u8]),
-) -> io::Result<bool> {
+) -> io::Result<Vec<Hole>> {
+    let (mut found, mut next, mut size) = (Vec::new(), base, 0);
     if len == 0 {
-        return Ok(true);
+        return Ok(found);
     }
     let file = disk.open(&names::segment_path(dir, base, names::LOG), OpenMode::Read)?;
     let mut walk = Walk::new(&*file, 0, len.into());
-    let mut size = 0;
     loop {
         while pass_hole(&mut walk, base, holes) {}
-        match walk.next_header_after(size)? {
-            Step::Batch { position, header, bytes } => {
-                size = header.size;
-                visit(position, &header, bytes);
+        let at = walk.position();
+        let is_valid =
+            |it: &Header, bytes| first_offset(it) >= next && it.last < end && it.crc_matches(bytes);
+        match if checks_crc { walk.next_whole_from(next)? } else { walk.next_header_after(size)? } {
+            Step::Batch { header, bytes, .. } if !checks_crc || is_valid(&header, bytes) => {
+                (next, size) = (header.last.plus(1), header.size);
+                visit(at, &header, bytes);
             }
-            Step::End => return Ok(true),
-            Step::Bad => return Ok(false),
+            Step::End => return Ok(found),
+            Step::Batch { .. } | Step::Bad => {
+                let hole = walk.measure_hole(at, next, base..end)?;
+                found.extend((next < hole.end).then_some(hole));
+                walk.seek(hole.position_end.into());
+                next = hole.end;
+            }
         }
     }
 }

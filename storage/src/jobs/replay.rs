@@ -4,6 +4,8 @@
 //! Also finds the aborted transactions of segments whose indexes are rebuilt. As in Kafka, each is replayed
 //! from the newest snapshot before it, which knows the markers in earlier holes.
 //!
+//! A corrupt batch that the replay meets becomes a hole, whose repair corrects the producer state.
+//!
 //! Deletes snapshots that are beyond the log end, below the log start, corrupt, or not at a segment's base
 //! offset (except the newest, which a clean shutdown leaves at the log end). If all records were deleted, the
 //! snapshot at the log start is the only source of producer state.
@@ -17,6 +19,7 @@ use std::ops::Range;
 use protocol::Offset;
 
 use super::check::read_txnindex;
+use super::hole_marks;
 use super::open::{Effort, Files, OpenRules, Segments};
 use super::perform::{ignore_missing, write_snapshot_unless_full};
 use super::recover::{ReplayBatch, walk_headers};
@@ -36,6 +39,8 @@ pub(super) struct Replayed {
     pub removed: bool,
     /// Where the replay of batches began, if there was one.
     pub from: Option<Offset>,
+    /// See `Loaded::unsure_from`.
+    pub unsure_from: Option<Offset>,
 }
 
 /// Loads and replays producer state. `None` if a quick open finds no valid snapshot at the log end.
@@ -69,22 +74,29 @@ pub(super) fn bring_producers_to_end(
                     break;
                 }
             }
-            replay(disk, files, segments, &mut producers, from, base..next)?;
+            replay(disk, files, options, segments, &mut producers, from, base..next)?;
         }
     }
     let from = (start < end).then_some(start);
     let edge = match from {
         Some(_) if effort == Effort::Quick => return Ok(None),
-        Some(start) => replay(disk, files, segments, &mut producers, start, start..end)?,
+        Some(start) => replay(disk, files, options, segments, &mut producers, start, start..end)?,
         None => None,
     };
     // If nothing was replayed, the whole log precedes the snapshot.
     let edge = edge.unwrap_or((segments.loaded.len().saturating_sub(1), u64::MAX));
     refill(disk, &files.dir, segments, &mut producers, edge, options.now)?;
     producers.set_end(end);
+    let mut unsure_from = None;
+    if let Some(hole) = segments.holes.iter().find(|hole| hole.end > log_start) {
+        let (before, at) = load_newest(disk, files, options, log_start, hole.from)?;
+        let mut entries = before.iter().chain(producers.iter());
+        let has_transactions = entries.any(|(_, it)| it.coordinator_epoch >= 0 || it.txn_first.is_some());
+        unsure_from = has_transactions.then(|| before.ongoing().next().map_or(at, |txn| txn.first));
+    }
     let snapshot_at = files.snapshots.last().copied().unwrap_or(log_start);
     let removed = files.snapshots.len() != before;
-    Ok(Some(Replayed { producers, snapshot_at, removed, from }))
+    Ok(Some(Replayed { producers, snapshot_at, removed, from, unsure_from }))
 }
 
 /// Loads the newest valid snapshot at or below `upto`, and returns it with its offset. Without one, returns
@@ -117,14 +129,14 @@ fn load_newest(
 fn replay(
     disk: &dyn Disk,
     files: &Files,
-    segments: &mut Segments,
+    options: &OpenRules,
+    Segments { loaded, holes }: &mut Segments,
     producers: &mut Producers,
     start: Offset,
     bases: Range<Offset>,
 ) -> io::Result<Option<Edge>> {
     let mut edge = None;
-    let holes = &segments.holes;
-    for (number, opened) in segments.loaded.iter_mut().enumerate() {
+    for (number, opened) in loaded.iter_mut().enumerate() {
         let (base, size) = (opened.segment.base, opened.segment.tip.size);
         let own_holes = || holes.iter().filter(|hole| hole.segment == base && hole.end > start);
         if base >= bases.end || (opened.end <= start && own_holes().next().is_none()) {
@@ -142,10 +154,11 @@ fn replay(
         }
         // Only the old `.txnindex` still records the abort markers in holes.
         let old = match holes.is_empty() {
-            true => Vec::new(),
-            false => read_txnindex(disk, files, base, Offset(i64::MAX))?.unwrap_or_default(),
+            true if opened.rebuilt => Vec::new(),
+            _ => read_txnindex(disk, files, base, Offset(i64::MAX))?.unwrap_or_default(),
         };
-        let is_lost = |marker| own_holes().any(|hole| (hole.from..hole.end).contains(&marker));
+        // Any marker of a segment that was not recovered may turn out to be corrupt.
+        let is_lost = |marker| !opened.rebuilt || own_holes().any(|hole| hole.contains(marker));
         let mut lost = old.iter().filter(|txn| is_lost(txn.last)).peekable();
         let mut aborted = Vec::new();
         let mut apply = |batch: &ReplayBatch| {
@@ -158,16 +171,21 @@ fn replay(
                 aborted.extend(producers.apply(&batch.info, batch.base, Some((base, batch.position)), false));
             }
         };
-        match &opened.replay_batches {
-            Some(replay_batches) => replay_batches.iter().for_each(apply),
-            None => walk_headers(disk, &files.dir, base, size, holes, |position, header, bytes| {
-                ReplayBatch::of(position, header, bytes).iter().for_each(&mut apply);
-            })
-            .map(drop)?,
-        }
+        let corrupt = if let Some(replay_batches) = &opened.replay_batches {
+            replay_batches.iter().for_each(apply);
+            Vec::new()
+        } else {
+            walk_headers(disk, &files.dir, base..opened.end, size, holes, true, |at, header, bytes| {
+                ReplayBatch::of(at, header, bytes).iter().for_each(&mut apply);
+            })?
+        };
         for txn in lost {
             producers.apply_lost_abort(txn);
             aborted.push(*txn);
+        }
+        for hole in corrupt {
+            hole_marks::maybe_add(disk, files, options, &hole)?;
+            holes.insert(holes.partition_point(|it| it.from < hole.from), hole);
         }
         for txn in &mut aborted {
             // If a commit marker was lost in a hole, the producer's next abort would also cover the committed

@@ -67,14 +67,11 @@ pub fn check(disk: &dyn Disk, range: &ScrubRange, is_trusted: bool) -> io::Resul
             let cursor = Cursor { position: 0, next: range.segment.base, ..cursor };
             return Ok(Checked { cursor, read_bytes: walk.read_bytes(), corruption });
         } else {
-            let found = walk.find_after(position.into(), next, range.segment_end)?;
-            let (position_end, end) =
-                found.map_or((size, range.segment_end), |(at, it)| (at as u32, it.base));
-            let hole = Hole { from: next, end, segment: range.segment.base, position, position_end };
+            let hole = walk.measure_hole(position.into(), next, range.segment.base..range.segment_end)?;
             let is_rewritten = range.may_rewrite && maybe_rewrite(disk, &range.path, hole)?;
             corruption =
                 Some(if is_rewritten { Corruption::Rewritten(hole) } else { Corruption::Lost(hole) });
-            (position_end, end)
+            (hole.position_end, hole.end)
         };
     }
     let cursor = if is_inside(cursor) { cursor } else { range.end() };

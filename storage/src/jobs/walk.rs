@@ -9,6 +9,7 @@ use protocol::Offset;
 
 use crate::batch::{Broken, HEADER_BYTES, Header};
 use crate::file::{File, read_full};
+use crate::log::Hole;
 
 /// Bytes per read when scanning whole batches. The kernel does not yield the CPU while it copies, so larger
 /// reads would delay other threads.
@@ -224,6 +225,14 @@ impl<'f> Walk<'f> {
             found = self.find_next(reached + 1, offset_min, offset_end)?;
         }
         Ok(found)
+    }
+
+    /// The hole from the corrupt batch at `position`, whose expected base offset is `from`, to the next valid
+    /// batch or the end of a segment with these offsets.
+    pub fn measure_hole(&mut self, position: u64, from: Offset, segment: Range<Offset>) -> io::Result<Hole> {
+        let next = self.find_after(position, from, segment.end)?;
+        let (to, end) = next.map_or((self.len, segment.end), |(at, header)| (at, header.base));
+        Ok(Hole { from, end, segment: segment.start, position: position as u32, position_end: to as u32 })
     }
 
     /// The header at `position`, unchecked. Leaves the buffer as it is.

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use protocol::{Map, Now, Offset, ProducerEpoch, ProducerId, Timestamp};
 
-use super::{Hole, HoleState, LoadedSegment, Log};
+use super::{Hole, LoadedSegment, Log};
 use crate::segment::{SegmentId, Stage};
 use crate::txn_index::AbortedTxn;
 use crate::work::Replace;
@@ -119,14 +119,8 @@ impl Log {
     /// Sets the first dirty offset. Compaction has passed the holes before it, which are offset gaps now.
     pub fn set_cleaned(&mut self, end: Offset) {
         self.cleaned = Some(end.min(self.end));
-        let passed = Vec::from_iter(
-            self.holes
-                .iter()
-                .filter(|hole| {
-                    hole.end <= end && !hole.has_bytes() && self.hole_state(hole) == HoleState::Lost
-                })
-                .copied(),
-        );
+        let is_passed = |hole: &&Hole| hole.end <= end && !hole.has_bytes() && self.is_lost(hole);
+        let passed = Vec::from_iter(self.holes.iter().filter(is_passed).copied());
         self.holes.retain(|hole| !passed.contains(hole));
     }
 
@@ -232,9 +226,7 @@ impl Log {
     /// Whether the cleaner must leave the closed segments alone: it would make their holes permanent.
     #[must_use]
     pub fn awaits_repair(&self) -> bool {
-        let is_open =
-            |hole: &Hole| hole.segment < self.active().base && self.hole_state(hole) != HoleState::Lost;
-        self.is_repairing || self.holes.iter().any(is_open)
+        self.is_repairing || self.awaited_holes().any(|hole| hole.segment < self.active().base)
     }
 
     /// Whether a swap may begin now.

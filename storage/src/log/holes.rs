@@ -4,12 +4,14 @@
 //! - Holes are sorted by offset, and end above the log start offset.
 //! - A hole without bytes is at the end of its segment.
 
-use protocol::Offset;
+use std::ops::Range;
+
+use protocol::{Offset, Timestamp};
 
 use super::Log;
 
 /// Part of a log that cannot be read: a gap where acknowledged records were.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Hole {
     /// First offset that is missing.
     pub from: Offset,
@@ -21,17 +23,6 @@ pub struct Hole {
     pub position: u32,
     /// The position of the next valid batch, or the segment's size if there is none.
     pub position_end: u32,
-}
-
-/// Whether another replica may have a hole's records. It is not stored: each run finds out again.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum HoleState {
-    /// A replica that is online or electable may have them. All readers wait.
-    Searching,
-    /// No such replica can supply them. Only the readers that would make the loss permanent wait.
-    Unavailable,
-    /// No assigned replica has them.
-    Lost,
 }
 
 impl Hole {
@@ -82,29 +73,58 @@ impl Log {
         true
     }
 
+    /// Whether no assigned replica can supply the hole's records. Until then, all readers wait. It is not
+    /// stored: each run finds out again.
     #[must_use]
-    pub fn hole_state(&self, hole: &Hole) -> HoleState {
-        let known = self.hole_states.iter().find(|(other, _)| other.is_same(hole));
-        known.map_or(HoleState::Searching, |(_, state)| *state)
+    pub fn is_lost(&self, hole: &Hole) -> bool {
+        self.lost_holes.iter().any(|lost| lost.is_same(hole))
     }
 
-    /// Replaces the states of all holes.
-    pub fn set_hole_states(&mut self, states: Vec<(Hole, HoleState)>) {
-        self.hole_states = states;
+    pub fn set_lost(&mut self, holes: Vec<Hole>) {
+        self.lost_holes = holes;
+    }
+
+    /// The holes whose records a repair may yet refill.
+    pub fn awaited_holes(&self) -> impl Iterator<Item = &Hole> {
+        self.holes.iter().filter(|hole| !self.is_lost(hole))
     }
 
     /// The first offset from `from` on that is not in a hole for which `may_pass` is true.
     #[must_use]
-    pub fn pass_holes(&self, from: Offset, may_pass: impl Fn(&Hole, HoleState) -> bool) -> Offset {
-        self.holes.iter().fold(from, |from, hole| {
-            if hole.contains(from) && may_pass(hole, self.hole_state(hole)) { hole.end } else { from }
+    pub fn pass_holes(&self, from: Offset, may_pass: impl Fn(&Hole) -> bool) -> Offset {
+        self.holes.iter().fold(from, |from, it| if it.contains(from) && may_pass(it) { it.end } else { from })
+    }
+
+    /// The first offset from `from` on that is not lost.
+    #[must_use]
+    pub fn pass_lost(&self, from: Offset) -> Offset {
+        self.pass_holes(from, |hole| self.is_lost(hole))
+    }
+
+    /// Whether a hole that awaits its repair may have a record below `end` with at least this timestamp. Its
+    /// records can be as new as the segment after them.
+    #[must_use]
+    pub fn may_hide_timestamp(&self, target: Timestamp, end: Offset) -> bool {
+        let segment = |offset| self.segment_index(offset).map(|at| &self.segments[at]);
+        self.awaited_holes().filter(|hole| hole.from < end).any(|hole| {
+            segment(hole.segment).is_some_and(|it| it.written.max_timestamp >= target)
+                || segment(hole.end).is_some_and(|it| it.largest_timestamp() >= target)
         })
+    }
+
+    /// Whether a hole that awaits its repair may have the marker of a transaction at these offsets, so that
+    /// [`Log::aborted`] may be wrong for them.
+    #[must_use]
+    #[inline]
+    pub fn may_hide_marker(&self, offsets: Range<Offset>) -> bool {
+        self.unsure_from.is_some_and(|from| from < offsets.end)
+            && self.awaited_holes().any(|hole| offsets.start < hole.from)
     }
 
     /// The end of the holes at the local log start offset whose files are absent or empty.
     #[must_use]
     pub fn removed_end(&self) -> Option<Offset> {
-        let end = self.pass_holes(self.local_start(), |hole, _| !hole.has_bytes());
+        let end = self.pass_holes(self.local_start(), |hole| !hole.has_bytes());
         (end > self.local_start()).then_some(end)
     }
 

@@ -40,7 +40,7 @@ use crate::txn_index::AbortedTxn;
 use crate::work::Work;
 
 pub use append::{AppendError, Placement, Rollback};
-pub use holes::{Hole, HoleState};
+pub use holes::Hole;
 pub use read::{Located, ReadError, ReadRange, TimestampSearch, UpperBound};
 pub use retention::{AboveHighWatermark, Deleted};
 pub use tiered::{ClosedSegment, RemoteSpan, RestoredEpochs};
@@ -88,6 +88,8 @@ pub struct Loaded {
     pub recovery_point: Offset,
     /// The unreadable offset ranges.
     pub holes: Vec<Hole>,
+    /// The transactions from this offset on may end in one of `holes`, with a marker that no index lists.
+    pub unsure_from: Option<Offset>,
     /// Whether the active segment's index files exist and contain exactly its entries.
     pub active_complete: bool,
     /// Whether directory entries may not be durable yet.
@@ -110,6 +112,7 @@ impl Loaded {
             end: start,
             recovery_point: start,
             holes: Vec::new(),
+            unsure_from: None,
             active_complete: false,
             names_new: false,
         }
@@ -172,7 +175,9 @@ pub struct Log {
     /// The checkpoint file may still list an empty epoch that was dropped when the log was opened.
     may_have_stale_epoch: bool,
     holes: Vec<Hole>,
-    hole_states: Vec<(Hole, HoleState)>,
+    lost_holes: Vec<Hole>,
+    /// See [`Loaded::unsure_from`]. A hole that is found later hides nothing: its aborts are in memory.
+    unsure_from: Option<Offset>,
     /// A job compares the files with the segments, so none may be replaced.
     is_checking_files: bool,
     /// A repair writes new segments, under the names that the cleaner would use.
@@ -232,7 +237,8 @@ impl Log {
             epochs_enqueued,
             may_have_stale_epoch: true,
             holes,
-            hole_states: Vec::new(),
+            lost_holes: Vec::new(),
+            unsure_from: loaded.unsure_from,
             is_checking_files: false,
             is_repairing: false,
             ended_by_repair: None,

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use protocol::{Now, Offset, Timestamp};
 
-use super::{Hole, HoleState, Loaded, Log};
+use super::{Hole, Loaded, Log};
 use crate::remote::RemoteLog;
 use crate::remote::retention::SLICE_COUNT;
 use crate::segment::{Segment, Stage};
@@ -209,11 +209,8 @@ impl Log {
     /// The base offset of the first segment with a hole whose records a repair may yet refill, and which may
     /// not have expired: they can be as new as the segment after them.
     fn awaiting_refill(&self, is_expired: impl Fn(Timestamp) -> bool) -> Option<Offset> {
-        let is_awaited = |hole: &&Hole| {
-            let next = self.segment_index(hole.end).map(|at| self.segments[at].largest_timestamp());
-            self.hole_state(hole) != HoleState::Lost && !next.is_none_or(&is_expired)
-        };
-        self.holes.iter().find(is_awaited).map(|hole| hole.segment)
+        let next = |hole: &Hole| self.segment_index(hole.end).map(|at| self.segments[at].largest_timestamp());
+        self.awaited_holes().find(|hole| !next(hole).is_none_or(&is_expired)).map(|hole| hole.segment)
     }
 
     /// Deletes the oldest segments while `due`, given a segment and the next base offset, returns true. With

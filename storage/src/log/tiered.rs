@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use bytes::Bytes;
 use protocol::{LeaderEpoch, Offset, ProducerId, Timestamp};
 
-use super::{Hole, HoleState, Log};
+use super::{Hole, Log};
 use crate::epochs::EpochStart;
 use crate::file::FileRef;
 use crate::producers::BatchMetadata;
@@ -128,7 +128,7 @@ impl Log {
     /// bytes. Those are copied as they are, except over a copy of its first offsets, which they would hide.
     pub(super) fn lost_tail(&self, at: usize, has_copy: bool) -> Option<Offset> {
         let (base, end) = (self.segments[at].base, self.segments.get(at + 1)?.base);
-        let hole = self.hole_at(end.plus(-1)).filter(|hole| self.hole_state(hole) == HoleState::Lost)?;
+        let hole = self.hole_at(end.plus(-1)).filter(|hole| self.is_lost(hole))?;
         (hole.from > base || has_copy || !hole.has_bytes()).then_some(hole.from)
     }
 

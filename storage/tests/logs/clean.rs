@@ -22,9 +22,9 @@ use storage::jobs::clean::{CleanError, CleanedCopy, Cleaning, KeyBudget, Progres
 use storage::jobs::dir::create_partition;
 use storage::jobs::open::open_log;
 use storage::jobs::{perform, replace};
+use storage::log::Hole;
 use storage::log::clean::{CleanRules, Replaceable};
 use storage::log::repair::Refill;
-use storage::log::{Hole, HoleState};
 use storage::lookup::Outcome;
 use storage::producers::Origin;
 use storage::{Disk, Located, Log, LogConfig, OpenMode};
@@ -654,7 +654,7 @@ fn lose(world: &mut World, base: i64, offset: i64) -> Hole {
 fn a_lost_abort_marker_does_not_abort_later_transactions() {
     let mut world = World::of("7!a=1 7- / 7!b=1 7+ 7!c=1 7- 7!d=1 7+ / z=1");
     let hole = lose(&mut world, 0, 1);
-    world.log.set_hole_states(vec![(hole, HoleState::Lost)]);
+    world.log.set_lost(vec![hole]);
     assert!(world.clean(&RULES, BUDGET).unwrap());
     let files = world.disk.files();
     let logs = files.iter().filter(|(path, _)| path.extension().is_some_and(|it| it == "log"));

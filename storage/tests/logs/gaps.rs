@@ -6,7 +6,7 @@ use crate::support::mem::MemDisk;
 use protocol::{Offset, ProducerId, Rng};
 use storage::jobs::open::{OpenReport, OpenRules, open_log};
 use storage::log::repair::Refill;
-use storage::log::{HoleState, Log, ReadError};
+use storage::log::{Log, ReadError};
 use storage::txn_index::AbortedTxn;
 use storage::{Disk, LogConfig, names};
 
@@ -201,6 +201,23 @@ fn the_files_that_a_kill_leaves_of_a_compaction_do_not_hide_a_removed_start() {
 }
 
 #[test]
+fn the_deleted_files_of_a_finished_compaction_do_not_hide_a_removed_segment() {
+    let finished = [".log.deleted", ".index.deleted", ".timeindex.deleted"];
+    for (is_clean, left, expected) in [
+        (true, &finished[..], vec![(3, 6)]),
+        (false, &finished, vec![(3, 6)]),
+        (true, &finished[..1], vec![(3, 6)]),
+        (false, &finished[..1], Vec::new()),
+    ] {
+        let disk = replica(&[(0, &[0, 1, 2]), (3, &[3, 5]), (6, &[6])]);
+        open(&disk, false, true);
+        disk.remove_file(&path(3, names::LOG)).unwrap();
+        left.iter().for_each(|suffix| disk.write_atomic(&path(3, suffix), &[]).unwrap());
+        assert_eq!(holes(&open(&disk, is_clean, true).0), expected, "{is_clean} {left:?}");
+    }
+}
+
+#[test]
 fn a_segment_that_every_replica_has_lost_is_not_copied() {
     let disk = replica(&[(0, &[]), (3, &[3])]);
     let txn =
@@ -210,7 +227,7 @@ fn a_segment_that_every_replica_has_lost_is_not_copied() {
     disk.write_atomic(&Path::new(DIR).join(names::LEADER_EPOCHS), b"0\n1\n0 0\n").unwrap();
     let (mut log, _) = open(&disk, false, false);
     log.on_high_watermark(Offset(4));
-    log.set_hole_states(Vec::from_iter(log.holes().iter().map(|hole| (*hole, HoleState::Lost))));
+    log.set_lost(log.holes().to_vec());
     assert!(log.closed_segment(Offset(1)).is_none());
 }
 

@@ -87,6 +87,70 @@ fn a_repair_takes_no_transaction_from_corruption_that_is_not_yet_found() {
     }
 }
 
+/// Opens a log whose closed segments are synced, so that none of them is recovered.
+fn open_synced(disk: &MemDisk, recovery_point: i64) -> Log {
+    let config = LogConfig::default();
+    let rules = options(&config, false, Offset(recovery_point));
+    let mut log = log_of(open_log(disk, Path::new(DIR), &rules).unwrap().0, &config);
+    log.on_high_watermark(log.end());
+    log
+}
+
+#[test]
+fn a_corrupt_batch_that_a_startup_replays_is_a_hole_and_leaves_no_transaction_open() {
+    let size = data(1, 0, 0, 1, true).len();
+    for (script, expected) in [("d1 c1 p | p | p", &[][..]), ("d1 a1 p | p | p", &[(1, 0, 1)])] {
+        // The record's producer id, and the marker's producer id and attributes.
+        for (position, bits, offset) in [(50, 2, 0), (size + 50, 2, 1), (size + 22, 0x20, 1)] {
+            let disk = written(script);
+            [3, 4].into_iter().for_each(|at| disk.remove_file(&path(at, names::SNAPSHOT)).unwrap());
+            let intact = disk.files()[&path(0, names::LOG)].clone();
+            let mut bytes = intact.clone();
+            bytes[position] ^= bits;
+            disk.put(&path(0, names::LOG), bytes);
+            let mut log = open_synced(&disk, 5);
+            let [hole] = *log.holes() else { panic!("{script}, {position}: {:?}", log.holes()) };
+            assert_eq!(hole.from..hole.end, Offset(offset)..Offset(offset + 1));
+            let lacks_commit = expected.is_empty() && offset == 1;
+            assert_eq!(
+                log.last_stable_offset(),
+                Offset(if lacks_commit { 0 } else { 5 }),
+                "{script}, {position}"
+            );
+            let copy = &intact[hole.position as usize..hole.position_end as usize];
+            repair(&mut log, &disk, Refill::Exact, copy).unwrap();
+            for log in [log, open_synced(&disk, 5)] {
+                let state = (&*aborted(&log), log.last_stable_offset(), log.producers().count());
+                assert_eq!(state, (expected, Offset(5), 1), "{script}, {position}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_hole_may_hide_only_the_markers_of_transactions_that_can_reach_it() {
+    for (script, expected) in [
+        ("p | d1 | p | p a1 | p | p", [false, true, true, false]),
+        ("p | d1 | p | p c1 | d1 | a1", [false, true, true, false]),
+        ("d1 | a1 | p | p p | p | p", [false, false, true, false]),
+        ("p | p | p | p p | p | p", [false; 4]),
+    ] {
+        let disk = written(script);
+        let copy = disk.files()[&path(3, names::LOG)].clone();
+        disk.remove_file(&path(3, names::LOG)).unwrap();
+        let hidden = |log: &Log| [0, 1, 2, 5].map(|at| log.may_hide_marker(Offset(at)..Offset(at + 1)));
+        for _ in 0..2 {
+            assert_eq!(hidden(&recover(&disk)), expected, "{script}");
+        }
+        let mut log = recover(&disk);
+        log.set_lost(log.holes().to_vec());
+        assert_eq!(hidden(&log), [false; 4]);
+        log.set_lost(Vec::new());
+        repair(&mut log, &disk, Refill::Partial, &copy).unwrap();
+        assert_eq!(hidden(&log), [false; 4]);
+    }
+}
+
 #[test]
 fn an_aborted_transaction_that_is_refilled_in_two_parts_keeps_its_first_offset() {
     let disk = written("p | d1 d1 a1 | p");

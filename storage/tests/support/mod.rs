@@ -190,6 +190,7 @@ pub fn write_repair(
     batches: &[u8],
 ) -> std::io::Result<Repair> {
     let first = Header::parse(batches).unwrap().base;
+    log.begin_repair();
     let mut repair = Repair::new(log.plan_repair(now(0), log.holes()[0], refill, first).unwrap());
     repair.put(batches.to_vec().into(), true);
     while repair.step(disk).map_err(|error| std::io::Error::other(format!("{error:?}")))? != Progress::Done {}
@@ -219,5 +220,6 @@ pub fn repair(log: &mut Log, disk: &dyn Disk, refill: Refill, batches: &[u8]) ->
     let work = log.begin_swap(&repair.plan, &repair.refilled).unwrap();
     repair.swap(disk, &work)?;
     log.repaired(&repair.plan, repair.refilled, Timestamp(0));
+    log.end_repair();
     perform::remove_deleted(disk, &work.leftovers())
 }

@@ -39,7 +39,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use protocol::{ErrorCode, Map, Mono, Now, Offset, Rng};
 use storage::jobs::{hole_marks, perform};
-use storage::log::{Hole, HoleState};
+use storage::log::Hole;
 use storage::lookup::{Outcome, ReadRequest};
 use storage::names::DirName;
 use storage::remote::RemoteLog;
@@ -424,7 +424,7 @@ impl Partitions {
     /// that another replica may fill. `None` if the log is not open.
     pub fn readable_from(&mut self, key: PartitionKey, offset: Offset) -> Option<(Offset, bool)> {
         let log = &self.get(key)?.log;
-        let next = log.pass_holes(offset.max(log.log_start()), |_, state| state > HoleState::Searching);
+        let next = log.pass_lost(offset.max(log.log_start()));
         Some((next, log.hole_at(next).is_some()))
     }
 

@@ -163,6 +163,9 @@ impl Partition {
                     (result.end, result.is_end_exact) = (end, true);
                 }
                 if params.committed {
+                    if self.log.may_hide_marker(offset..range.segment.base.plus(range.segment_span.into())) {
+                        return FetchStep::Done(self.error_at_hole(params, offset));
+                    }
                     match self.aborted_in(&range, params.offset, limit, unknown_end) {
                         Ok(aborted) => result.aborted = Some(aborted),
                         Err(lookup) => return FetchStep::Lookup(lookup),

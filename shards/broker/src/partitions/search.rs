@@ -2,16 +2,18 @@
 //! layer performs the reads. Jobs search within batches (`records`).
 //!
 //! If a search finds corruption, a scan measures it, the log records the hole, and the request is retried.
+//! A search by time fails while a hole that awaits its repair may have the record.
 
 use bytes::Bytes;
 use protocol::{ErrorCode, LeaderEpoch, Offset, Timestamp};
+use storage::log::TimestampSearch;
 use storage::lookup::{BatchLocation, Lookup, Outcome, ReadRequest};
 use storage::work::CorruptionScan;
 use storage::{ReadRange, SegmentId};
 
 use crate::messages::job::FoundRecord;
 use crate::messages::partition::{FetchParams, FetchResult, OffsetQuery, ReadEnd, ShardResponse};
-use crate::partitions::partition::{Partition, Role};
+use crate::partitions::partition::{Partition, Role, list_offsets_error};
 use crate::partitions::reads::{FetchStep, UnknownEnd};
 use crate::partitions::records::{Find, RecordQuery};
 
@@ -93,11 +95,22 @@ impl BlockedRequest {
                 FetchStep::Done(result) => Step::Done(ShardResponse::Fetch(result)),
                 FetchStep::Lookup(lookup) => Search::read(goal, lookup, scans_count),
             },
-            Goal::Time(timestamp, _) => match partition.log.offset_for_timestamp(timestamp) {
-                storage::log::TimestampSearch::None => Step::Done(nothing()),
-                storage::log::TimestampSearch::Lookup(lookup) => Search::read(goal, lookup, scans_count),
-            },
+            Goal::Time(timestamp, _) => {
+                self.by_time(partition.log.offset_for_timestamp(timestamp), partition)
+            }
             Goal::Max(_, end) => Search::max(partition, end, scans_count),
+        }
+    }
+
+    fn by_time(self, search: TimestampSearch, partition: &Partition) -> Step {
+        match (search, self.goal) {
+            (TimestampSearch::Lookup(lookup), goal) => Search::read(goal, lookup, self.scans_count),
+            (_, Goal::Time(target, end))
+                if !partition.log.may_hide_timestamp(target, partition.log.end()) =>
+            {
+                unseen(partition, end)
+            }
+            _ => Step::Done(self.fail(ErrorCode::KafkaStorageError)),
         }
     }
 
@@ -120,7 +133,7 @@ impl Goal {
     fn fail(&self, error: ErrorCode) -> ShardResponse {
         match self {
             Self::Fetch(..) => ShardResponse::Fetch(FetchResult::error(error)),
-            Self::Time(..) | Self::Max(..) => crate::partitions::partition::list_offsets_error(error),
+            Self::Time(..) | Self::Max(..) => list_offsets_error(error),
         }
     }
 }
@@ -158,7 +171,7 @@ impl Search {
         let &OffsetQuery { timestamp, end, .. } = query;
         let epoch = match partition.validate_list_offsets(query) {
             Ok(epoch) => epoch,
-            Err(code) => return Step::Done(crate::partitions::partition::list_offsets_error(code)),
+            Err(code) => return Step::Done(list_offsets_error(code)),
         };
         let at = |offset: Offset, leader_epoch: LeaderEpoch| {
             Step::Done(ShardResponse::ListOffset {
@@ -177,18 +190,16 @@ impl Search {
             }
             special::LATEST_TIERED | special::EARLIEST_PENDING_UPLOAD => at(Offset::NONE, LeaderEpoch::NONE),
             special::MAX_TIMESTAMP => Self::max(partition, end, 0),
-            _ => match partition.log.offset_for_timestamp(timestamp) {
-                storage::log::TimestampSearch::None => unseen(partition, end),
-                storage::log::TimestampSearch::Lookup(lookup) => {
-                    Self::read(Goal::Time(timestamp, end), lookup, 0)
-                }
-            },
+            _ => BlockedRequest { goal: Goal::Time(timestamp, end), scans_count: 0 }.retry(partition),
         }
     }
 
     fn max(partition: &mut Partition, end: ReadEnd, scans_count: u8) -> Step {
         match partition.log.max_timestamp() {
             None => Step::Done(nothing()),
+            Some((timestamp, _)) if partition.log.may_hide_timestamp(timestamp, partition.log.end()) => {
+                Step::Done(list_offsets_error(ErrorCode::KafkaStorageError))
+            }
             Some((_, offset)) if offset < partition.log.log_start() => {
                 Self::scan_max(partition, end, scans_count)
             }
@@ -289,13 +300,9 @@ impl Search {
                         }
                         None => Step::Done(nothing()),
                     },
-                    (Goal::Time(timestamp, _), Outcome::Past { segment, .. }) => {
-                        match partition.log.offset_for_timestamp_after(segment, timestamp) {
-                            storage::log::TimestampSearch::None => Step::Done(nothing()),
-                            storage::log::TimestampSearch::Lookup(lookup) => {
-                                Self::read(self.goal, lookup, self.scans_count)
-                            }
-                        }
+                    (goal @ Goal::Time(timestamp, _), Outcome::Past { segment, .. }) => {
+                        let search = partition.log.offset_for_timestamp_after(segment, timestamp);
+                        BlockedRequest { goal, scans_count: self.scans_count }.by_time(search, partition)
                     }
                     (Goal::Max(MaxStage::Headers, end), Outcome::Past { .. }) => {
                         let goal = Goal::Max(MaxStage::FirstBatch(lookup.largest()), end);
@@ -335,6 +342,11 @@ impl Search {
                         offset,
                         self.scans_count,
                     )
+                }
+                (Some((offset, _)), Goal::Time(target, _))
+                    if partition.log.may_hide_timestamp(target, offset) =>
+                {
+                    Step::Done(self.goal.fail(ErrorCode::KafkaStorageError))
                 }
                 (Some((offset, _)), Goal::Time(_, end) | Goal::Max(_, end))
                     if offset >= partition.end_for(end) =>
@@ -425,9 +437,9 @@ fn unseen(partition: &Partition, end: ReadEnd) -> Step {
 
 fn invisible(partition: &Partition, end: ReadEnd) -> ShardResponse {
     let error = if is_behind(partition, end) { ErrorCode::OffsetNotAvailable } else { ErrorCode::None };
-    crate::partitions::partition::list_offsets_error(error)
+    list_offsets_error(error)
 }
 
 fn nothing() -> ShardResponse {
-    crate::partitions::partition::list_offsets_error(ErrorCode::None)
+    list_offsets_error(ErrorCode::None)
 }

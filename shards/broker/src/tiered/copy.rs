@@ -13,7 +13,7 @@
 
 use protocol::{LeaderEpoch, Offset, Rng, Timestamp, Uuid};
 use storage::jobs::copy::{CheckResult, SegmentCheck};
-use storage::log::{ClosedSegment, HoleState};
+use storage::log::ClosedSegment;
 use storage::remote::records::Change;
 use storage::remote::{RemoteLog, RemoteSegment, SegmentState};
 use storage::store::{SegmentCopy, StoreError, StoreRequest, StoreResponse, StoreResult, StoredSegment};
@@ -162,8 +162,7 @@ impl Copier {
             partition.log.closed_segment(from).filter(|closed| is_due(partition, closed, turn.now.wall));
         let Some(closed) = closed else { return Step::Idle };
         let is_replicated = partition.assignment.replica_count > 1;
-        let mut holes = partition.log.holes().iter().filter(|hole| hole.segment == closed.base);
-        if holes.any(|hole| partition.log.hole_state(hole) != HoleState::Lost) {
+        if partition.log.awaited_holes().any(|hole| hole.segment == closed.base) {
             return Step::Failed(format!(
                 "the segment at offset {} is corrupt, and waits for its repair",
                 closed.base
@@ -338,9 +337,8 @@ pub fn first_uncopied(log: &Log, remote: &RemoteLog) -> Offset {
     let mut offset = log.local_start();
     let end = log.segments().map(|(base, ..)| base).find(|base| *base > offset).unwrap_or(offset);
     while offset < end.min(next) && log.epochs().epoch_for(offset).is_some() {
-        let lost_end = log.pass_holes(offset, |hole, state| {
-            state == HoleState::Lost && (offset > hole.segment || !hole.has_bytes())
-        });
+        let lost_end =
+            log.pass_holes(offset, |it| log.is_lost(it) && (offset > it.segment || !it.has_bytes()));
         match log.remote_span(remote, offset).map_or(lost_end, |span| span.end) {
             end if end > offset => offset = end,
             _ => return offset,
@@ -355,7 +353,7 @@ fn leaves_no_gap(cx: &mut Context<'_, '_>, base: Offset) -> bool {
     let turn = &mut *cx.turn;
     turn.partitions.tiered(turn.node, cx.key, turn.effects).is_ok_and(|(partition, remote)| {
         let first = first_uncopied(&partition.log, remote).max(partition.log.local_start());
-        base <= partition.log.pass_holes(first, |_, state| state == HoleState::Lost)
+        base <= partition.log.pass_lost(first)
     })
 }
 

@@ -45,6 +45,13 @@ fn restart_with(rig: &mut Rig, files: Vec<(String, Vec<u8>)>) {
 
 /// The brokers have segments with these offsets. Broker 1 leads, and is the only in-sync replica.
 fn compacted(ones: &[&[i64]], twos: &[&[i64]]) -> Pair {
+    let mut pair = unconnected(ones, twos);
+    pair.pass(100);
+    pair
+}
+
+/// Like `compacted`, before the first fetch.
+fn unconnected(ones: &[&[i64]], twos: &[&[i64]]) -> Pair {
     let mut pair = Pair::new(&SETTINGS);
     pair.apply(&[set("cleanup.policy", "compact,delete")]);
     pair.disconnect();
@@ -57,7 +64,6 @@ fn compacted(ones: &[&[i64]], twos: &[&[i64]]) -> Pair {
         restart(rig);
     }
     pair.elect(1, 6);
-    pair.pass(100);
     pair
 }
 
@@ -80,65 +86,45 @@ fn a_leader_takes_the_oldest_records_from_a_follower_whose_loss_ends_within_its_
     pair.agree_on("3@5 4@5 6@5 7@5");
 }
 
+/// Neither replica can supply the other's whole log.
 #[test]
-fn a_hole_is_not_lost_while_another_replica_has_a_part_of_it() {
+fn readers_wait_for_a_replica_with_a_part_of_the_hole_only_while_it_may_repair_its_own() {
     let mut pair = compacted(&[&[0], &[1, 2], &[3, 5], &[6]], &[&[0], &[1], &[2], &[3, 5], &[6]]);
+    pair.apply(&[isr(&[1, 2])]);
     lose(&mut pair.two, &[1]);
     lose(&mut pair.one, &[1]);
     pair.pass(6_000);
-    assert_eq!((pair.one.lines("segment file was removed"), pair.one.lines(LOST)), (1, 0));
+    assert_eq!((errors(&mut pair.one, [1]), pair.one.lines(LOST)), ([56], 0));
+    pair.pass(20_000);
+    assert_eq!((errors(&mut pair.one, [1]), pair.one.lines(LOST)), ([0], 1));
 }
 
 #[test]
-fn a_leader_starts_as_late_as_the_follower_that_supplies_its_log_only_if_its_own_retention_allows() {
-    for (key, value, expected) in [
-        ("retention.ms", "50000", "2@5 3@5 5@5"),
-        ("retention.bytes", "140", "2@5 3@5 5@5"),
-        ("retention.ms", "500000", "0@5 1@5 2@5 5@5"),
-        ("retention.bytes", "141", "0@5 1@5 2@5 5@5"),
-    ] {
-        let mut pair = to_be_replaced();
+fn readers_do_not_wait_for_good_for_a_follower_whose_log_ends_within_the_hole() {
+    let mut pair = unconnected(&[&[0], &[1, 2], &[3, 5], &[6]], &[&[0], &[1]]);
+    lose(&mut pair.one, &[1]);
+    pair.pass(6_000);
+    assert_eq!((errors(&mut pair.one, [1]), &*batches(&log(&pair.two))), ([56], "0@5 1@5"));
+    pair.pass(20_000);
+    assert_eq!((errors(&mut pair.one, [1]), pair.one.lines(LOST)), ([0], 1));
+}
+
+#[test]
+fn a_leader_starts_as_late_as_the_follower_that_supplies_its_log_once_that_is_in_sync() {
+    let inside_a_segment: [&[i64]; 3] = [&[0, 1, 2], &[3, 4], &[5]];
+    let inside_the_hole: [&[i64]; 3] = [&[0], &[1, 2, 3, 4], &[5]];
+    for (ones, base) in [(inside_a_segment, 3), (inside_the_hole, 1)] {
+        let mut pair = compacted(&ones, &[&[0, 1], &[2], &[3], &[5]]);
         pair.two.apply(&[set("retention.ms", "50000")]);
         pair.pass(3_000);
         assert_eq!(batches(&log(&pair.two)), "2@5 3@5 5@5");
-        lose(&mut pair.one, &[3]);
-        pair.one.pass(100);
-        pair.one.apply(&[set(key, value)]);
-        pair.pass(3_000);
-        assert_eq!(batches(&log(&pair.one)), expected, "{key} {value}");
-        assert_eq!(errors(&mut pair.one, [1]), [i16::from(expected.starts_with('2'))], "{key} {value}");
+        lose(&mut pair.one, &[base]);
+        pair.pass(30_000);
+        assert_eq!(errors(&mut pair.one, [0, 3]), [0, 56]);
+        pair.apply(&[isr(&[1, 2])]);
+        pair.agree_on("2@5 3@5 5@5");
+        assert_eq!((errors(&mut pair.one, [1, 3]), pair.one.lines(LOST)), ([1, 0], 0));
     }
-}
-
-#[test]
-fn a_leader_starts_as_late_as_the_follower_that_supplies_its_log_if_that_deletes_nothing() {
-    let mut pair = compacted(&[&[2], &[3, 4], &[5]], &[&[0, 1], &[2], &[3], &[5]]);
-    pair.two.apply(&[set("retention.ms", "50000")]);
-    pair.pass(3_000);
-    assert_eq!((errors(&mut pair.one, [0]), &*batches(&log(&pair.two))), ([0], "2@5 3@5 5@5"));
-    lose(&mut pair.one, &[3]);
-    pair.pass(3_000);
-    assert_eq!(batches(&log(&pair.one)), "2@5 3@5 5@5");
-}
-
-/// Retention keeps 200 bytes, which are the offsets 1, 2 and 5.
-#[test]
-fn retention_deletes_no_segment_while_a_leader_measures_what_it_must_keep() {
-    let mut pair = compacted(&[&[0], &[1, 2], &[3, 4], &[5]], &[&[0, 1], &[2], &[3], &[5]]);
-    pair.two.apply(&[set("retention.ms", "50000")]);
-    pair.pass(3_000);
-    lose(&mut pair.one, &[3]);
-    pair.one.pass(100);
-    pair.one.hold().jobs = true;
-    pair.pass(500);
-    pair.one.apply(&[set("retention.bytes", "200")]);
-    pair.one.pass(2_000);
-    while pair.one.running().held_jobs() > 1 {
-        pair.one.run_job(1);
-    }
-    pair.one.run_jobs();
-    pair.pass(3_000);
-    assert_eq!(errors(&mut pair.one, [0, 1]), [1, 0]);
 }
 
 #[test]

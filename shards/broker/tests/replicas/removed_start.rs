@@ -123,6 +123,47 @@ fn a_running_follower_refills_its_oldest_segments() {
     }
 }
 
+/// A segment has one record, and a fifth of the disk is nearly eight segments.
+#[test]
+fn the_oldest_segments_are_refilled_only_while_a_fifth_of_the_disk_stays_free() {
+    const VALUE_BYTES: usize = 200_000;
+    for (policy, bases, is_restarted, is_refilled) in [
+        ("delete", 0..7, false, false),
+        ("delete", 0..7, true, false),
+        ("delete", 0..1, false, false),
+        ("delete", 5..6, false, true),
+        ("compact", 0..7, false, true),
+    ] {
+        let mut pair = Pair::new(&[("log.cleaner.enable", "false")]);
+        pair.apply(&[set("internal.segment.bytes", "600000"), set("cleanup.policy", policy)]);
+        (0..16).for_each(|_| write(&mut pair.one, &"v".repeat(VALUE_BYTES)));
+        pair.pass(1_000);
+        pair.restart_two_cleanly();
+        pair.pass(100);
+        pair.two.disk().set_free_bytes(100 * VALUE_BYTES);
+        pair.two.disk().refill_reserve(&pair.two.path("t-0"));
+        pair.two.disk().set_free_bytes(6 * VALUE_BYTES);
+        bases.clone().for_each(|base| remove(&pair.two, base));
+        row(&mut pair.two, &fetch(bases.start));
+        pair.two.pass(100);
+        if is_restarted {
+            pair.restart_two_cleanly();
+            pair.two.disk().refill_reserve(&pair.two.path("t-0"));
+        }
+        pair.pass(6_000);
+        let space = pair.two.disk().space(&pair.two.path("t-0")).expect("a sound disk");
+        let case = format!("{policy} {bases:?} {is_restarted} {space:?}");
+        assert_eq!(log(&pair.two) == log(&pair.one), is_refilled, "{case}");
+        assert!(
+            bases.end - bases.start == 1 || is_refilled || space.free_bytes >= space.total_bytes / 5,
+            "{case}"
+        );
+        pair.two.disk().set_free_bytes(100 * VALUE_BYTES);
+        pair.pass(31_000);
+        assert!(log(&pair.two) == log(&pair.one), "{case}");
+    }
+}
+
 #[test]
 fn a_follower_of_a_compacted_topic_fetches_its_oldest_segment_again() {
     for trim in TRIMS {
@@ -163,14 +204,12 @@ fn a_compacted_log_takes_the_rest_of_its_oldest_records_from_a_replica_that_has_
 }
 
 #[test]
-fn a_compacted_log_does_not_wait_long_for_a_stopped_replica_outside_the_isr() {
+fn a_compacted_log_does_not_start_later_while_a_stopped_replica_may_have_its_records() {
     let mut pair = pair("compact");
     pair.one.apply(&[fenced(2, true)]);
     while_stopped(&mut pair.one, |rig| remove(rig, 0));
-    pair.one.pass(6_000);
-    assert_eq!(errors(&mut pair.one, [0, 2]), [56, 0]);
-    pair.one.pass(20_000);
-    assert_eq!((errors(&mut pair.one, [0, 2]), pair.one.lines(STARTS_LATER)), ([0, 0], 0));
+    pair.one.pass(60_000);
+    assert_eq!((errors(&mut pair.one, [0, 2]), pair.one.lines(STARTS_LATER)), ([56, 0], 0));
     pair.one.apply(&[fenced(2, false)]);
     pair.agree_on(ALL);
 }

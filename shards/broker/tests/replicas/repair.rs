@@ -4,17 +4,19 @@ use protocol::client::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
 use protocol::client::fetch::{FetchRequest, FetchResponse};
+use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
 use sim::rig::records::{feature, partition_in};
 
-use crate::accidents::{described, errors, remove, segment};
+use crate::accidents::{described, errors, remove, restart, segment};
 use crate::script::{Pair, abort, batches, fenced, fetch, log, of, proposed, row, send, set, write};
 
 pub const REPAIRED: &str = "repaired corrupt batches";
 pub const LOST: &str = "records are lost";
+pub const WAITS: &str = "no replica that is online can repair the log";
 const FIRST: &str = "t-0/00000000000000000000.log";
 const MARK: &str = "t-0/00000000000000000001.hole.deleted";
 const ALL: &str = "0@5 1@5 2@5 3@5 4@5 5@5";
@@ -178,19 +180,115 @@ fn a_denial_shows_nothing() {
 }
 
 #[test]
-fn consumers_do_not_wait_for_a_stopped_replica_outside_the_isr_and_it_is_asked_when_it_returns() {
-    let mut pair = filled(Pair::new(&[SCRUB]));
-    pair.disconnect();
-    pair.one.apply(&[fenced(2, true)]);
-    rot(&pair.one, &[1]);
-    pair.one.pass(1_000);
-    assert_eq!(errors(&mut pair.one, [1]), [56], "broker 2 is in the ISR");
+fn consumers_wait_for_a_stopped_replica_until_it_returns_or_is_reassigned_away() {
+    for (is_removed, returns) in [(false, false), (false, true), (true, false), (true, true)] {
+        let mut pair = filled(Pair::new(&[]));
+        pair.elect(1, 6);
+        pair.one.apply(&[fenced(2, true)]);
+        restart(&mut pair.one);
+        if is_removed {
+            remove(&pair.one, 0)
+        } else {
+            rot(&pair.one, &[1])
+        }
+        row(&mut pair.one, &fetch(1));
+        pair.one.pass(60_000);
+        assert_eq!((errors(&mut pair.one, [1]), [WAITS, LOST].map(|it| pair.one.lines(it))), ([56], [1, 0]));
+        if returns {
+            pair.one.apply(&[fenced(2, false)]);
+            pair.agree_on(ALL);
+        } else {
+            pair.one.apply(&[partition_in(7, 1, 0, &[1], &[1], 1)]);
+            pair.one.pass(1_000);
+            let expected = if is_removed { 1 } else { 2 };
+            assert_eq!((errors(&mut pair.one, [1]), pair.one.lines(LOST)), ([expected], 1));
+        }
+    }
+}
+
+/// The offset that ListOffsets finds, or its error.
+fn offset_at(rig: &mut Rig, timestamp: i64) -> Result<i64, i16> {
+    let partitions = vec![ListOffsetsPartition { timestamp, ..Default::default() }];
+    let topics = vec![ListOffsetsTopic { name: "t".into(), partitions }];
+    let response = rig.request(7, &ListOffsetsRequest { replica_id: -1, topics, ..Default::default() });
+    let row = &response.topics[0].partitions[0];
+    if row.error_code == 0 { Ok(row.offset) } else { Err(row.error_code) }
+}
+
+#[test]
+fn a_search_by_time_fails_while_a_hole_that_may_have_its_record_awaits_the_repair() {
+    for (is_running, is_removed) in [(true, true), (true, false), (false, true)] {
+        let mut pair = Pair::new(&[]);
+        pair.apply(&[set("internal.segment.bytes", "150")]);
+        let times = [0; 9].map(|_| {
+            pair.pass(100);
+            write(&mut pair.one, "a");
+            pair.one.now().wall.0
+        });
+        pair.pass(100);
+        pair.elect(1, 6);
+        if is_running {
+            restart(&mut pair.one)
+        } else {
+            pair.one.close()
+        }
+        match is_removed {
+            true => remove(&pair.one, 2),
+            false => pair.one.disk().rot(&pair.one.path(&segment(2)), |bytes| bytes[135] ^= 1),
+        }
+        if !is_running {
+            pair.one.restart_after(Crash::Process);
+            pair.one.join();
+        }
+        row(&mut pair.one, &fetch(3));
+        pair.one.pass(1_000);
+        let found = |rig: &mut Rig| [times[1], times[3], times[7], -3].map(|time| offset_at(rig, time));
+        assert_eq!(found(&mut pair.one), [Ok(1), Err(56), Ok(7), Ok(8)], "{is_running} {is_removed}");
+        pair.pass(3_000);
+        assert_eq!(found(&mut pair.one), [Ok(1), Ok(3), Ok(7), Ok(8)]);
+    }
+}
+
+#[test]
+fn a_search_by_time_fails_while_the_newest_records_await_their_repair() {
+    let mut pair = filled(Pair::new(&[]));
+    write(&mut pair.one, "f");
+    let time = pair.one.now().wall.0;
+    pair.pass(100);
     pair.elect(1, 6);
-    assert_eq!((errors(&mut pair.one, [1]), pair.one.lines(LOST)), ([2], 0));
-    pair.one.apply(&[fenced(2, false)]);
-    pair.one.pass(10);
-    assert_eq!(errors(&mut pair.one, [1]), [56]);
-    pair.agree_on(ALL);
+    restart(&mut pair.one);
+    remove(&pair.one, 4);
+    row(&mut pair.one, &fetch(4));
+    pair.one.pass(1_000);
+    assert_eq!([time, -3].map(|time| offset_at(&mut pair.one, time)), [Err(56); 2]);
+    pair.pass(3_000);
+    assert_eq!([time, -3].map(|time| offset_at(&mut pair.one, time)), [Ok(6); 2]);
+}
+
+#[test]
+fn read_committed_waits_before_a_hole_that_may_have_the_marker_of_its_records() {
+    let mut pair = Pair::new(&[("transaction.partition.verification.enable", "false")]);
+    pair.apply(&[set("internal.segment.bytes", "100")]);
+    write(&mut pair.one, "a");
+    send(&mut pair.one, 0, 1, of(7).transactional(true), &["x"]);
+    write(&mut pair.one, "b");
+    abort(&mut pair.one, 7);
+    write(&mut pair.one, "c d");
+    pair.pass(100);
+    pair.elect(1, 6);
+    pair.one.close();
+    remove(&pair.one, 3);
+    pair.one.restart_after(Crash::Process);
+    pair.one.join();
+    let committed = |rig: &mut Rig| {
+        [0, 1, 4].map(|offset| {
+            let data = row(rig, &FetchRequest { isolation_level: 1, ..fetch(offset) });
+            (data.error_code, data.aborted_transactions.map_or(0, |it| it.len()))
+        })
+    };
+    assert_eq!((committed(&mut pair.one), errors(&mut pair.one, [1])), ([(0, 0), (56, 0), (0, 0)], [0]));
+    pair.pass(3_000);
+    assert_eq!(committed(&mut pair.one), [(0, 0), (0, 1), (0, 0)]);
 }
 
 #[test]
@@ -299,7 +397,7 @@ fn compaction_passes_a_batch_only_once_every_replica_has_lost_it() {
     rot(&pair.two, &[1]);
     pair.apply(&[set("cleanup.policy", "compact")]);
     pair.pass(25_000);
-    assert_eq!((&*batches(&log(&pair.one)), errors(&mut pair.one, [1])), ("0@6 1@6 2@6 3@6 4@6", [2]));
+    assert_eq!((&*batches(&log(&pair.one)), errors(&mut pair.one, [1])), ("0@6 1@6 2@6 3@6 4@6", [56]));
     pair.apply(&[partition_in(7, 1, 0, &[1, 2], &[1, 2], 1)]);
     pair.pass(6_000);
     check_repaired(&mut pair, "2@6 3@6 4@6");

@@ -119,7 +119,8 @@ impl Repair {
         // The repair must not fill the disk for the other logs.
         if let Ok(space) = disk.space(&self.plan.dir) {
             let spare_bytes = if self.plan.kept.is_some() { needed_bytes } else { space.total_bytes / 16 };
-            if space.free_bytes < needed_bytes + spare_bytes.min(SPARE_BYTES) {
+            let freed_bytes = if self.plan.was_freed { space.total_bytes / 5 } else { 0 };
+            if space.free_bytes < needed_bytes + spare_bytes.min(SPARE_BYTES).max(freed_bytes) {
                 return Err(CleanError::NoSpace { needed_bytes, free_bytes: space.free_bytes });
             }
         }
@@ -144,6 +145,7 @@ impl Repair {
 
     /// Performs the result of `Log::begin_swap`. A failed swap can be retried.
     pub fn swap(&self, disk: &dyn Disk, work: &Replace) -> io::Result<()> {
+        assert!(self.phase == Phase::After, "the log changes only once the new segments are written");
         self.refilled.holes.iter().try_for_each(|hole| hole_marks::create(disk, &self.plan.dir, hole))?;
         transactions::prepare_snapshots(disk, &self.plan, &self.refilled)?;
         replace::replace(disk, work)?;
@@ -328,13 +330,8 @@ impl Repair {
             }
         }
         let (segment, position_end) = (output.copy.base(), output.copy.size() as u32);
-        self.refilled.holes.push(Hole {
-            from: offsets.start,
-            end: offsets.end,
-            segment,
-            position,
-            position_end,
-        });
+        let Range { start: from, end } = offsets;
+        self.refilled.holes.push(Hole { from, end, segment, position, position_end });
         Ok(())
     }
 
@@ -367,7 +364,8 @@ pub fn compacted_end(
     let pass =
         |from| source.holes.iter().fold(from, |from, it| if it.contains(from) { it.end } else { from });
     let (mut next, mut found) = (source.id.base, None);
-    let is_read = walk_headers(disk, dir, source.id.base, source.size, &source.holes, |_, header, _| {
+    let Source { size, holes, .. } = source;
+    let corrupt = walk_headers(disk, dir, next..end, *size, holes, false, |_, header, _| {
         if header.is_compacted() {
             found = Some(header.last.plus(1));
         } else if header.base > pass(next) {
@@ -375,5 +373,5 @@ pub fn compacted_end(
         }
         next = header.last.plus(1);
     })?;
-    Ok(if !is_read || pass(next) < end { Some(end) } else { found.map(|found| found.min(end)) })
+    Ok(if !corrupt.is_empty() || pass(next) < end { Some(end) } else { found.map(|found| found.min(end)) })
 }

@@ -15,11 +15,9 @@ use protocol::Offset;
 
 use crate::batch::Header;
 use crate::file::{Disk, OpenMode, with_suffix};
-use crate::jobs::clean::open_source;
 use crate::jobs::open::SNAPSHOT_BYTES_MAX;
 use crate::jobs::perform::{ignore_missing, rename_with_reserve};
-use crate::jobs::recover::pass_hole;
-use crate::jobs::walk::{Step, Walk};
+use crate::jobs::recover::walk_headers;
 use crate::log::clean::Source;
 use crate::log::repair::{LaterSegment, Refilled, RepairPlan};
 use crate::producers::Producers;
@@ -172,24 +170,9 @@ impl Replay {
     fn read(&mut self, disk: &dyn Disk, dir: &Path, source: &Source, end: Offset) -> io::Result<()> {
         let Source { id, size, holes, .. } = source;
         self.unread.extend(holes.iter().filter(|it| it.from < end).map(|it| it.from..it.end.min(end)));
-        let Some(file) = open_source(disk, dir, source)? else { return Ok(()) };
-        let mut walk = Walk::new(&*file, 0, (*size).into());
-        let (mut next, mut is_corrupt) = (id.base, false);
-        loop {
-            while pass_hole(&mut walk, id.base, holes) {}
-            let is_valid = |it: &Header| it.base >= next && it.last < end;
-            match walk.next_whole_from(next)? {
-                Step::Batch { header, bytes, .. } if is_valid(&header) && header.crc_matches(bytes) => {
-                    self.unread.extend(is_corrupt.then_some(next..header.base));
-                    self.apply(&header, bytes);
-                    (next, is_corrupt) = (header.last.plus(1), false);
-                }
-                Step::Batch { .. } => is_corrupt = true,
-                Step::End if !is_corrupt => return Ok(()),
-                Step::End | Step::Bad => break,
-            }
-        }
-        self.unread.extend((next < end).then_some(next..end));
+        let apply = |_, header: &Header, batch: &[u8]| self.apply(header, batch);
+        let corrupt = walk_headers(disk, dir, id.base..end, *size, holes, true, apply)?;
+        self.unread.extend(corrupt.iter().map(|hole| hole.from..hole.end));
         Ok(())
     }
 }

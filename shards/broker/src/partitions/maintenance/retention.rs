@@ -10,7 +10,6 @@ use protocol::{Map, Mono, Now, Offset, Timestamp};
 use storage::Disk;
 use storage::Log;
 use storage::jobs::{dir, perform};
-use storage::log::HoleState;
 use storage::names::DirName;
 use storage::work::DeleteSegments;
 
@@ -252,7 +251,7 @@ impl Retention {
 /// delete the hole, and keep the producer state that lacks its marker.
 fn may_hide_marker(log: &Log) -> bool {
     let oldest = log.producers().ongoing().next().map_or(Offset(i64::MAX), |txn| txn.first);
-    log.holes().iter().any(|hole| oldest < hole.from && log.hole_state(hole) != HoleState::Lost)
+    log.awaited_holes().any(|hole| oldest < hole.from)
 }
 
 fn warn_of_future_timestamp(now: Now, partition: &mut Partition, effects: &mut Effects) {

@@ -228,6 +228,9 @@ impl RemoteFetch {
             }
             (self.cursor, self.walked_count) = (span.end, self.walked_count + 1);
         }
+        if log.may_hide_marker(self.params.offset..end) {
+            return Step::Respond(ShardResponse::Fetch(FetchResult::error(ErrorCode::KafkaStorageError)));
+        }
         self.aborted.extend(log.aborted(self.cursor, end).map(on_the_wire));
         self.complete(partition)
     }

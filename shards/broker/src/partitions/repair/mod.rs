@@ -1,12 +1,13 @@
 //! A replica repairs its own holes, in any role, from any replica that has the records.
 //!
-//! This file keeps what is known of each hole, derives its [`HoleState`], and decides when a repair runs.
+//! This file keeps what is known of each hole, decides whether it is lost, and when a repair runs.
 //! `run` performs one, `search` judges the other replicas' responses, `reads` says what a fetch gets at a
 //! hole, and `start` handles holes at the start of a log.
 //!
 //! Invariants:
 //! - No truncation, ISR change or election follows from a hole, unless a leader lacks the space to repair it,
 //!   or its repair keeps failing.
+//! - Readers wait at a hole until every assigned replica has shown that it cannot supply the records.
 //! - A shard runs one repair at a time in each log dir. A repair writes about one segment, so partitions take
 //!   turns.
 
@@ -17,11 +18,10 @@ pub(super) mod start;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use metadata::topics;
 use protocol::{BrokerId, Mono, Now};
 use storage::SegmentId;
 use storage::jobs::hole_marks;
-use storage::log::{Hole, HoleState};
+use storage::log::Hole;
 
 use crate::health::replica::is_online;
 use crate::messages::effect::Effects;
@@ -33,22 +33,29 @@ use crate::messages::partition::{FetchParams, PartitionRequest};
 use crate::messages::timer::{Timer, Wheel};
 use crate::node::Node;
 use crate::partitions::lifecycle::Entry;
+use crate::partitions::maintenance::Schedule;
 use crate::partitions::partition::Role;
 use crate::partitions::{Partitions, hole_fields};
 use run::{Outcome, Run};
 
 /// The pause after a repair that has gained nothing doubles from this on.
 const BACKOFF_MS_MIN: i64 = 20;
-/// Its bounds: while a replica does not respond, after a failed write, and after an attempt that may have
+/// Its bounds: while a replica does not respond, while space is short, and after an attempt that may have
 /// copied a segment or a compacted log in vain.
 const UNKNOWN_MS_MAX: i64 = 2_000;
-const FAILED_MS_MAX: i64 = 30_000;
+const SPACE_MS_MAX: i64 = 30_000;
 const COSTLY_MS_MAX: i64 = 3_600_000;
-/// How long a compacted or internal log waits for a replica that is neither online nor electable. Brokers
-/// often start one after the other, and a group whose offsets are skipped resets them.
-const RETURN_MS_MAX: i64 = 20_000;
+/// From this pause on, readers no longer wait for a replica that cannot supply a whole compacted log. It has
+/// had twice as long to repair a hole of its own.
+const INCOMPLETE_MS_MAX: i64 = 10_000;
+/// How long a hole at the start of a tiered log waits for the remote log metadata.
+const REMOTE_INDEX_MS_MAX: i64 = 20_000;
 /// How often a hole at the start of a log is looked at while it waits for something else.
 const START_CHECK_MS: i64 = 500;
+
+const LOST: &str = "records are lost: no replica has them intact";
+const WAITS: &str = "no replica that is online can repair the log; readers wait for these brokers. Start them, \
+                     or first reassign the partition to its in-sync replicas alone, and then add replicas";
 
 #[derive(Default)]
 pub(in crate::partitions) struct Repairs {
@@ -63,19 +70,19 @@ pub(in crate::partitions) struct Repairs {
 struct Damaged {
     /// One for each hole, in order.
     cases: Vec<Case>,
-    /// A coordinator may have loaded the log without the records of a hole.
-    was_passed: bool,
-    /// The repairs that have failed, or have left their segment to be copied again for another hole.
-    setbacks_count: u32,
+    /// The attempts in a row that have failed on this replica's own files, or have left their segment to be
+    /// copied again for another hole.
+    failures_count: u32,
     /// A leader resigns for its repair no earlier than this.
     may_resign_at: Mono,
-    /// The partition epoch, and the replicas that are online. A change resets each `Case::retry_at`.
+    /// The partition epoch, and the replicas that are online.
     seen: (i32, Vec<BrokerId>),
     /// The one timer that counts. Whatever waits for a later time arms it again when it fires.
     check_at: Option<Mono>,
 }
 
 /// What the repairs of one hole have found out.
+#[derive(Default)]
 struct Case {
     hole: Hole,
     since: Mono,
@@ -83,15 +90,12 @@ struct Case {
     lacking: Vec<BrokerId>,
     /// The replicas that may supply them with the rest of a compacted log. Each gets one attempt.
     compacted: Vec<BrokerId>,
-    /// The replicas that have some of them, even if they are among `lacking` for a hole of their own.
-    partial: Vec<BrokerId>,
+    /// The stopped replicas that were last logged as the only ones left to wait for.
+    logged: Vec<BrokerId>,
     /// All replicas that are online have responded since `Damaged::seen` last changed.
     is_settled: bool,
     retry_at: Mono,
     backoff_ms: i64,
-    /// The attempts that have failed on this replica's own files since the log last gained or lost a hole.
-    failures_count: u32,
-    failed_at: Mono,
 }
 
 impl Repairs {
@@ -107,13 +111,6 @@ impl Repairs {
 }
 
 impl Damaged {
-    /// Returns how often the repair of this hole has failed.
-    fn count_failure(&mut self, now: Mono, hole: &Hole) -> u32 {
-        let Some(case) = self.cases.iter_mut().find(|case| case.hole.is_same(hole)) else { return 0 };
-        (case.failures_count, case.failed_at) = (case.failures_count + 1, now);
-        case.failures_count
-    }
-
     fn arm(&mut self, timers: &mut Wheel<Timer>, key: PartitionKey, at: Mono) {
         if self.check_at.is_none_or(|armed| at < armed) {
             self.check_at = Some(at);
@@ -123,61 +120,21 @@ impl Damaged {
 }
 
 impl Case {
-    fn new(hole: Hole, now: Mono) -> Self {
-        Self {
-            hole,
-            since: now,
-            lacking: Vec::new(),
-            compacted: Vec::new(),
-            partial: Vec::new(),
-            is_settled: false,
-            retry_at: now,
-            backoff_ms: 0,
-            failures_count: 0,
-            failed_at: now,
-        }
-    }
-
-    /// No change of the other replicas shortens the pause after a failure.
-    fn due_at(&self) -> Mono {
-        let Some(doublings) = self.failures_count.checked_sub(1) else { return self.retry_at };
-        self.retry_at.max(self.failed_at.after_ms((BACKOFF_MS_MIN << doublings.min(32)).min(COSTLY_MS_MAX)))
-    }
-
-    fn state(
-        &self,
-        image: &topics::Partition,
-        own: BrokerId,
-        online: &[BrokerId],
-        waits_for_all: bool,
-    ) -> HoleState {
-        let mut others =
-            image.replicas.iter().filter(|id| **id != own && !self.lacking.contains(id)).peekable();
-        if others.peek().is_none() && !image.replicas.iter().any(|id| self.partial.contains(id)) {
-            return HoleState::Lost;
-        }
-        let is_awaited =
-            |id| waits_for_all || [online, &image.isr, &image.elr].iter().any(|ids| ids.contains(id));
-        if others.any(is_awaited) { HoleState::Searching } else { HoleState::Unavailable }
-    }
-
     fn on_outcome(&mut self, now: Mono, outcome: Outcome) {
         let ms_max = match outcome {
             Outcome::Repaired | Outcome::Cancelled => UNKNOWN_MS_MAX,
-            Outcome::Failed => FAILED_MS_MAX,
+            Outcome::NoSpace => SPACE_MS_MAX,
+            Outcome::Failed => COSTLY_MS_MAX,
             Outcome::Searched { lacking, compacted, has_unknown } => {
                 self.lacking.retain(|id| !lacking.contains(id));
-                self.partial.retain(|id| !lacking.contains(id) && !compacted.contains(id));
-                self.partial.extend(&compacted);
-                self.is_settled = !has_unknown && compacted.is_empty();
                 self.lacking.extend(lacking);
+                self.is_settled = !has_unknown && compacted.is_empty();
                 self.compacted = compacted;
                 UNKNOWN_MS_MAX
             }
-            Outcome::Incomplete(id) => {
-                for ids in [&mut self.lacking, &mut self.partial] {
-                    ids.retain(|other| *other != id);
-                    ids.push(id);
+            Outcome::Incomplete { id, is_catching_up } => {
+                if !is_catching_up && self.backoff_ms >= INCOMPLETE_MS_MAX && !self.lacking.contains(&id) {
+                    self.lacking.push(id);
                 }
                 COSTLY_MS_MAX
             }
@@ -238,16 +195,10 @@ impl Partitions {
         segment: SegmentId,
         position: u32,
     ) {
-        let request = PartitionRequest::FetchAfterCorruption {
-            params: FetchParams::probe(segment.base),
-            segment,
-            position,
-        };
-        let requester = Requester {
-            kind: RequesterKind::Internal(node.token(Issuer::Untracked)),
-            row: 0,
-            core: node.core,
-        };
+        let params = FetchParams::probe(segment.base);
+        let request = PartitionRequest::FetchAfterCorruption { params, segment, position };
+        let kind = RequesterKind::Internal(node.token(Issuer::Untracked));
+        let requester = Requester { kind, row: 0, core: node.core };
         node.send(node.core, Mesh::PartitionRequest { requester, key, request });
     }
 
@@ -281,26 +232,33 @@ impl Partitions {
         }
         let has_gaps = partition.log.config().has_gaps;
         let is_due = |case: &&mut Case| {
-            let may_be_remote =
-                Some(case.hole.end) <= start.copied_end && now.mono < case.since.after_ms(RETURN_MS_MAX);
+            let may_be_remote = Some(case.hole.end) <= start.copied_end
+                && now.mono < case.since.after_ms(REMOTE_INDEX_MS_MAX);
             !(case.is_settled || damaged.seen.1.is_empty() || may_be_remote)
         };
         // Whether a compacted log can take a refill depends on what it has after the hole.
         let order =
-            |case: &&mut Case| (case.due_at().max(now.mono), if has_gaps { -case.hole.end.0 } else { 0 });
+            |case: &&mut Case| (case.retry_at.max(now.mono), if has_gaps { -case.hole.end.0 } else { 0 });
         let Some(case) = damaged.cases.iter_mut().filter(is_due).min_by_key(order) else { return };
-        let retry_at = case.due_at();
+        let retry_at = case.retry_at;
         if now.mono < retry_at {
             damaged.arm(&mut node.timers, key, retry_at);
         } else if runs.values().all(|run| run.dir != partition.dir) {
-            runs.insert(key, Run::new(partition, case.hole, &damaged.seen, case.compacted.pop()));
+            let whole = case.compacted.pop();
+            let has_moved = whole.is_some_and(|id| partition.maybe_start_with_followers(id, &case.lacking));
+            let running = runs.insert(key, Run::new(partition, case.hole, &damaged.seen, whole));
+            assert!(running.is_none(), "a log has one repair at a time");
+            if has_moved {
+                partition.fire(&mut self.fired);
+                Schedule::mark_changed(self, key);
+            }
             self.advance_repair(now, node, key, effects);
         } else if !queue.contains(&(partition.dir, key)) {
             queue.push_back((partition.dir, key));
         }
     }
 
-    /// Brings the cases in line with the log's holes and the metadata, and gives each hole its state.
+    /// Brings the cases in line with the log's holes and the metadata, and decides which holes are lost.
     fn update_cases(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         let partition =
             self.entries.get_mut(&key).and_then(Entry::open).filter(|it| it.role != Role::Offline);
@@ -316,42 +274,39 @@ impl Partitions {
         let seen = (image.partition_epoch, online);
         let has_changed = damaged.seen != seen;
         damaged.seen = seen;
-        let (mut ended, mut states) = (std::mem::take(&mut damaged.cases), Vec::new());
-        // A repair that has failed at unknown corruption gets further once that is a hole.
-        let has_same_holes = ended.len() == partition.log.holes().len();
+        let (mut ended, mut lost) = (std::mem::take(&mut damaged.cases), Vec::new());
+        // A repair that has failed at unknown corruption gets further once that is a hole. No change of the
+        // other replicas shortens the pause after a failure.
+        let is_due =
+            ended.len() != partition.log.holes().len() || (has_changed && damaged.failures_count == 0);
         for hole in partition.log.holes() {
             let known = ended.iter().position(|case| case.hole.is_same(hole));
-            let mut case = known.map_or_else(|| Case::new(*hole, now.mono), |index| ended.remove(index));
-            if has_changed {
-                (case.is_settled, case.retry_at, case.backoff_ms) = (false, now.mono, 0);
+            let new = || Case { hole: *hole, since: now.mono, ..Case::default() };
+            let mut case = known.map_or_else(new, |index| ended.remove(index));
+            case.is_settled &= !has_changed;
+            if is_due {
+                (case.retry_at, case.backoff_ms) = (now.mono, 0);
             }
-            if !has_same_holes {
-                case.failures_count = 0;
+            let is_awaited = |id: &BrokerId| *id != own && !case.lacking.contains(id);
+            let awaited = Vec::from_iter(image.replicas.iter().copied().filter(is_awaited));
+            lost.extend(awaited.is_empty().then_some(*hole));
+            if awaited.is_empty() && !partition.log.is_lost(hole) {
+                node.log_limiter.log(now.mono, effects, Level::Error, LOST, || hole_fields(partition, hole));
             }
-            let return_at = case.since.after_ms(RETURN_MS_MAX);
-            let waits_for_all = partition.log.config().has_live_start && now.mono < return_at;
-            if waits_for_all {
-                damaged.arm(&mut node.timers, key, return_at);
+            let stopped =
+                if awaited.iter().any(|id| damaged.seen.1.contains(id)) { Vec::new() } else { awaited };
+            if !stopped.is_empty() && stopped != case.logged {
+                let brokers = Vec::from_iter(stopped.iter().map(BrokerId::to_string)).join(",");
+                let fields = || [hole_fields(partition, hole), vec![("brokers", brokers)]].concat();
+                node.log_limiter.log(now.mono, effects, Level::Error, WAITS, fields);
             }
-            let state = case.state(image, own, &damaged.seen.1, waits_for_all);
-            if state > partition.log.hole_state(hole) {
-                let message = match state {
-                    HoleState::Lost => "records are lost: no replica has them intact",
-                    _ => {
-                        "no replica that is online can repair the log; readers stop waiting for these records"
-                    }
-                };
-                node.log_limiter
-                    .log(now.mono, effects, Level::Error, message, || hole_fields(partition, hole));
-                damaged.was_passed = true;
-            }
-            states.push((*hole, state));
+            case.logged = stopped;
             damaged.cases.push(case);
         }
-        if !states.is_empty() || !ended.is_empty() {
+        if !damaged.cases.is_empty() || !ended.is_empty() {
             partition.cleaner.on_holes_changed();
         }
-        partition.log.set_hole_states(states);
+        partition.log.set_lost(lost);
         if !ended.is_empty() {
             let ended = Vec::from_iter(ended.iter().map(|case| case.hole));
             let (dir, left) = (partition.log.dir().to_owned(), partition.log.holes().to_vec());
@@ -398,59 +353,23 @@ impl Partitions {
 
 #[cfg(test)]
 mod tests {
-    use protocol::{LeaderEpoch, Offset};
-
     use super::*;
 
-    const A: BrokerId = BrokerId(1);
-    const B: BrokerId = BrokerId(2);
-    const C: BrokerId = BrokerId(3);
-
-    fn case() -> Case {
-        let hole = Hole { from: Offset(0), end: Offset(1), segment: Offset(0), position: 0, position_end: 0 };
-        Case::new(hole, Mono(0))
-    }
-
-    fn state(case: &Case, replicas: &[BrokerId]) -> HoleState {
-        let image = topics::Partition {
-            replicas: replicas.to_vec(),
-            directories: Vec::new(),
-            isr: vec![A],
-            removing: Vec::new(),
-            adding: Vec::new(),
-            elr: Vec::new(),
-            last_known_elr: Vec::new(),
-            leader: A,
-            leader_epoch: LeaderEpoch(0),
-            partition_epoch: 0,
-            recovery: topics::LeaderRecovery::Recovered,
-        };
-        case.state(&image, A, &[C], false)
-    }
-
-    fn searched(lacking: &[BrokerId], compacted: &[BrokerId]) -> Outcome {
-        Outcome::Searched { lacking: lacking.to_vec(), compacted: compacted.to_vec(), has_unknown: false }
-    }
-
     #[test]
-    fn a_hole_is_not_lost_while_an_assigned_replica_with_a_part_of_it_is_stopped() {
-        let mut case = case();
-        for outcome in [searched(&[C], &[B]), Outcome::Incomplete(B), searched(&[C], &[])] {
-            case.on_outcome(Mono(0), outcome);
-            assert_eq!(state(&case, &[A, B, C]), HoleState::Unavailable);
-            assert_eq!([state(&case, &[A, C]), state(&case, &[A])], [HoleState::Lost; 2]);
-        }
-        case.on_outcome(Mono(0), searched(&[B, C], &[]));
-        assert_eq!(state(&case, &[A, B, C]), HoleState::Lost);
+    fn a_replica_with_a_part_of_a_compacted_log_is_awaited_for_as_long_as_it_catches_up() {
+        let (mut case, id) = (Case::default(), BrokerId(2));
+        (0..100).for_each(|_| case.on_outcome(Mono(0), Outcome::Incomplete { id, is_catching_up: true }));
+        assert_eq!(case.lacking, []);
+        case.on_outcome(Mono(0), Outcome::Incomplete { id, is_catching_up: false });
+        assert_eq!(case.lacking, [id]);
     }
 
     #[test]
     fn the_pause_after_a_lasting_failure_grows_to_an_hour() {
-        let mut damaged = Damaged { cases: vec![case()], ..Damaged::default() };
-        let hole = damaged.cases[0].hole;
+        let mut case = Case::default();
         let pauses = Vec::from_iter((0..100).map(|_| {
-            damaged.count_failure(Mono(0), &hole);
-            damaged.cases[0].due_at().since(Mono(0)).as_millis()
+            case.on_outcome(Mono(0), Outcome::Failed);
+            case.retry_at.since(Mono(0)).as_millis()
         }));
         assert_eq!([pauses[0], pauses[1], pauses[18], pauses[99]], [20, 40, 3_600_000, 3_600_000]);
     }

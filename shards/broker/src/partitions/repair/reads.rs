@@ -8,8 +8,7 @@
 //!
 //! A tiered log first tries remote storage, except for a follower.
 
-use protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset};
-use storage::log::HoleState;
+use protocol::{ErrorCode, LeaderEpoch, Offset};
 
 use crate::messages::partition::{Alternative, FetchParams, FetchResult, FetchedBy};
 use crate::partitions::partition::{Partition, Role};
@@ -18,15 +17,7 @@ use crate::partitions::reads::{FetchStep, UnknownEnd};
 impl Partition {
     /// The first offset from `from` on that is not in a hole that consumers take for an offset gap.
     pub(in crate::partitions) fn pass_gaps(&self, from: Offset) -> Offset {
-        self.log.pass_holes(from, |hole, state| !hole.has_bytes() && state > HoleState::Searching)
-    }
-
-    /// Where a follower continues that fetches from `from`. A replica that a reassignment adds would make a
-    /// loss permanent, since the end of the reassignment may delete the replica that has the records.
-    #[cold]
-    pub(in crate::partitions) fn pass_holes_for(&self, follower: BrokerId, from: Offset) -> Offset {
-        let needed = if self.isr.is_adding(follower) { HoleState::Lost } else { HoleState::Unavailable };
-        self.log.pass_holes(from, |_, state| state >= needed)
+        self.log.pass_holes(from, |hole| !hole.has_bytes() && self.log.is_lost(hole))
     }
 
     #[cold]
@@ -38,7 +29,7 @@ impl Partition {
         let end = match params.by {
             // Releases up to 0.5.0 send this to repair a hole, and would take a gap for compaction.
             FetchedBy::Follower(replica) if replica.hw == Offset::NONE => params.offset,
-            FetchedBy::Follower(replica) => self.pass_holes_for(replica.id, params.offset),
+            FetchedBy::Follower(_) => self.log.pass_lost(params.offset),
             FetchedBy::Repair => params.offset,
             FetchedBy::LeaderOnly | FetchedBy::Consumer { .. } => self.pass_gaps(params.offset),
         };
@@ -65,8 +56,7 @@ impl Partition {
     pub(in crate::partitions) fn error_at_hole(&self, params: &FetchParams, offset: Offset) -> FetchResult {
         let hole = self.log.hole_at(offset);
         // Without a hole, the batch is remote, or its corruption has yet to be measured.
-        let is_final =
-            hole.map_or(offset < self.log.local_start(), |it| self.log.hole_state(it) > HoleState::Searching);
+        let is_final = hole.map_or(offset < self.log.local_start(), |it| self.log.is_lost(it));
         let end = hole.map_or(offset.plus(1), |hole| hole.end);
         let (error, alternative) = match params.by {
             FetchedBy::Follower(_) => {

@@ -1,7 +1,7 @@
 //! One attempt to repair one hole.
 //!
 //! ```text
-//! Searching -> Starting -> (Expiring) -> (Scanning) -> Planning
+//! Searching -> Starting -> (Scanning) -> Planning
 //!           -> Writing <-> Searching
 //!              Writing  -> Correcting -> Swapping -> Ending
 //! ```
@@ -15,7 +15,7 @@
 //! - A swap that has begun is retried until it succeeds, or is left to the next startup.
 //! - Before the swap, an I/O error costs nothing but the copy. It fails the log dir only if it lasts.
 
-use std::io::{self, ErrorKind};
+use std::io::ErrorKind;
 
 use bytes::Bytes;
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
@@ -23,9 +23,8 @@ use protocol::{BrokerId, Mono, Now, Offset};
 use storage::batch::Header;
 use storage::jobs::clean::CleanError;
 use storage::jobs::repair::{Progress, Repair, compacted_end};
-use storage::jobs::sizes::Segments;
+use storage::log::Hole;
 use storage::log::repair::{Correcting, Refill};
-use storage::log::{Hole, HoleState};
 use storage::work::Replace;
 use storage::{Disk, LogConfig};
 
@@ -46,6 +45,7 @@ use crate::partitions::maintenance::Schedule;
 use crate::partitions::maintenance::cleaner::Cleaner;
 use crate::partitions::maintenance::retention::{Removal, Retention};
 use crate::partitions::partition::{Partition, Role};
+use crate::partitions::replication::isr::Isr;
 use crate::partitions::replication::unwritable::Cause;
 use crate::partitions::{Operation, Partitions, hole_fields};
 use crate::peers;
@@ -55,9 +55,9 @@ const POLL_MS: i64 = 20;
 const SWAP_RETRY_MS: i64 = 1_000;
 /// The next leader may have a hole and no space either.
 const RESIGN_INTERVAL_MS: i64 = 120_000;
-/// A leader resigns at this many setbacks, each of which may have cost a copy of a segment.
-const SETBACKS_COUNT_MAX: u32 = 5;
-/// An I/O error fails the log dir once this many attempts at one hole have failed.
+/// A leader resigns from this many failures on, each of which may have cost a copy of a segment.
+const RESIGN_FAILURES_COUNT: u32 = 5;
+/// An I/O error fails the log dir from this many failures on.
 const FAILURES_COUNT_MAX: u32 = 10;
 /// A fetch that is throttled this often in a row shows nothing.
 const THROTTLED_COUNT_MAX: u32 = 60;
@@ -87,9 +87,6 @@ enum Stage {
     Searching,
     /// Waits for the cleaner, and for a move to another log dir, to leave the files alone.
     Starting,
-    /// The follower that is to supply the whole log starts at this offset. Keeping the earlier records would
-    /// mix two compactions, so the leader deletes them if its own retention allows that.
-    Expiring(Offset),
     /// The segments below this offset have yet to be searched for traces of compaction.
     Scanning(Offset),
     Planning,
@@ -110,6 +107,7 @@ pub(super) enum Outcome {
     Repaired,
     /// The log has changed, or the replica that supplied a compacted log has stopped responding.
     Cancelled,
+    NoSpace,
     Failed,
     /// Nothing was found that fits.
     Searched {
@@ -118,7 +116,10 @@ pub(super) enum Outcome {
         has_unknown: bool,
     },
     /// This replica cannot supply the whole compacted log.
-    Incomplete(BrokerId),
+    Incomplete {
+        id: BrokerId,
+        is_catching_up: bool,
+    },
 }
 
 impl Run {
@@ -149,12 +150,20 @@ impl Run {
     }
 
     /// The stage after the last fetch.
-    fn after_search(&mut self) -> Stage {
+    fn after_search(&mut self, isr: &Isr) -> Stage {
         let (search, has_unknown) = (&self.search, self.search.has_unknown());
         let compacted = Vec::from_iter(search.compacted());
         match (search.refill, &mut self.repair) {
             (Refill::Whole, _) if has_unknown => Stage::Ending(Outcome::Cancelled),
-            (Refill::Whole, _) => Stage::Ending(Outcome::Incomplete(search.asked())),
+            (Refill::Whole, _) => {
+                let id = search.asked();
+                // A follower whose log ends within the hole waits there itself.
+                let is_stuck = isr.follower(id).is_some_and(|it| self.hole.contains(it.end));
+                Stage::Ending(Outcome::Incomplete {
+                    id,
+                    is_catching_up: !isr.members.contains(&id) && !is_stuck,
+                })
+            }
             (_, Some(repair)) if compacted.is_empty() => {
                 repair.put(Bytes::new(), true);
                 Stage::Writing
@@ -196,11 +205,8 @@ impl Partitions {
             self.take_repair_step(now, node, key, &mut run, effects);
         }
         if run.in_flight.is_none() {
-            self.replication.repairs.damaged.entry(key).or_default().arm(
-                &mut node.timers,
-                key,
-                run.not_before,
-            );
+            let damaged = self.replication.repairs.damaged.entry(key).or_default();
+            damaged.arm(&mut node.timers, key, run.not_before);
         }
         self.replication.repairs.runs.insert(key, run);
     }
@@ -245,7 +251,7 @@ impl Partitions {
                 Some((id, offset, max_bytes)) => {
                     run.in_flight = Some(InFlight::Fetch(fetch(node, key, id, offset, max_bytes, effects)));
                 }
-                None => run.stage = run.after_search(),
+                None => run.stage = run.after_search(&partition.isr),
             },
             Stage::Starting => {
                 log.begin_repair();
@@ -254,32 +260,9 @@ impl Partitions {
                     return Cleaner::forget_cleaning(self, node, Some(key), effects);
                 }
                 if refill == Refill::Whole {
-                    // `Expiring` measures the log twice, so no segment may go in between either.
                     run.holds_retention_until = now.mono.after_ms(RETENTION_HOLD_MS_MAX);
                 }
-                let may_expire =
-                    refill == Refill::Whole && log.config().delete && log.config().tiering.is_none();
-                let follower = may_expire.then(|| partition.isr.follower(run.search.asked())).flatten();
-                run.stage = match follower.map(|it| it.log_start) {
-                    // The age of a hole's records is unknown.
-                    Some(start)
-                        if start > log.log_start() && log.holes().iter().all(|it| start <= it.from) =>
-                    {
-                        Stage::Expiring(start)
-                    }
-                    _ if is_scanned => Stage::Scanning(Offset(i64::MAX)),
-                    _ => Stage::Planning,
-                };
-            }
-            &Stage::Expiring(start) => {
-                let (dir, config, size_bytes) =
-                    (log.dir().to_owned(), log.config().clone(), log.size_bytes());
-                let now = node.identity.shared.retention_hold.apply(now);
-                self.start_repair_job(node, key, run, effects, move |disk, _| {
-                    let is_due = Segments::list(disk, &dir)
-                        .and_then(|it| is_expired(&it, size_bytes, start, &config, now));
-                    Ok(if is_due.unwrap_or(false) { Progress::Done } else { Progress::More })
-                });
+                run.stage = if is_scanned { Stage::Scanning(Offset(i64::MAX)) } else { Stage::Planning };
             }
             Stage::Scanning(before) => {
                 let Some((source, end)) = log.source_before(*before, run.compacted_end) else {
@@ -296,7 +279,7 @@ impl Partitions {
             }
             Stage::Planning if refill != Refill::Whole && run.compacted_end > run.hole.end => {
                 run.search.reject_partial();
-                run.stage = run.after_search();
+                run.stage = run.after_search(&partition.isr);
             }
             Stage::Planning => {
                 // A message of format 0 or 1 has only its last offset.
@@ -311,7 +294,7 @@ impl Partitions {
                 let must_checkpoint = is_scanned && log.mark_dirty_from(plan.offsets.start);
                 let repair = run.repair.insert(Box::new(Repair::new(plan)));
                 run.stage = if refill == Refill::Whole {
-                    let lost_end = log.pass_holes(log.local_start(), |_, _| true);
+                    let lost_end = log.pass_holes(log.local_start(), |_| true);
                     run.search.take_whole(repair.plan.offsets.clone(), lost_end);
                     Stage::Searching
                 } else {
@@ -374,6 +357,7 @@ impl Partitions {
         effects: &mut Effects,
         job: impl FnOnce(&dyn Disk, &mut RepairStep) -> Result<Progress, CleanError> + Send + 'static,
     ) {
+        assert!(run.in_flight.is_none(), "one fetch or one job is in flight at a time");
         let token = self.begin(node, key, Operation::Repair);
         // A swap takes its place among rolls and deletions.
         let is_short = matches!(run.stage, Stage::Swapping(_) | Stage::Ending(_));
@@ -462,6 +446,7 @@ impl Partitions {
     ) {
         let Some((key, _)) = self.end(token) else { return };
         let mut run = self.replication.repairs.runs.remove(&key).expect("a repair outlives its jobs");
+        assert!(run.in_flight == Some(InFlight::Operation), "no fetch overlaps a job");
         (run.repair, run.in_flight) = (step.repair, None);
         run.compacted_end = run.compacted_end.max(step.compacted_end.unwrap_or_default());
         run.not_before =
@@ -471,25 +456,8 @@ impl Partitions {
             (Stage::Writing, Ok(Progress::Waiting)) => run.stage = Stage::Searching,
             (Stage::Writing, Ok(Progress::Done)) => run.stage = Stage::Correcting,
             (Stage::Swapping(_), Ok(_)) => self.on_swapped(now, node, key, &mut run, effects),
-            (&Stage::Expiring(start), Ok(progress)) => {
-                run.stage = Stage::Scanning(Offset(i64::MAX));
-                if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open)
-                    && progress == Progress::Done
-                    && !partition.log.is_held()
-                    && partition.log.delete_records(start) == Ok(true)
-                {
-                    partition.fire(&mut self.fired);
-                    Schedule::mark_changed(self, key);
-                }
-            }
             (_, Ok(_)) => {}
-            (stage, Err(error)) => {
-                match stage {
-                    Stage::Swapping(_) => run.not_before = now.mono.after_ms(SWAP_RETRY_MS),
-                    _ => run.stage = Stage::Ending(Outcome::Failed),
-                }
-                self.on_repair_failed(now, node, key, &run, error, effects);
-            }
+            (_, Err(error)) => self.on_repair_failed(now, node, key, &mut run, error, effects),
         }
         self.replication.repairs.runs.insert(key, run);
         self.advance_repair(now, node, key, effects);
@@ -512,20 +480,16 @@ impl Partitions {
             return;
         };
         let log = &mut partition.log;
-        // A hole that the swap moves loses its state, but keeps its end.
-        let is_awaited = |it: &&Hole| !it.is_same(&run.hole) && log.hole_state(it) == HoleState::Searching;
-        let awaited = Vec::from_iter(log.holes().iter().filter(is_awaited).map(|it| it.end));
+        // A hole that the swap moves is no longer lost, but keeps its end.
+        let awaited =
+            Vec::from_iter(log.awaited_holes().filter(|it| !it.is_same(&run.hole)).map(|it| it.end));
         log.repaired(&repair.plan, std::mem::take(&mut repair.refilled), now.wall);
         run.not_before = now.mono;
         let message = "repaired corrupt batches with another replica's copy";
         node.log_limiter.log(now.mono, effects, Level::Info, message, || hole_fields(partition, &run.hole));
         // The last stable offset may have moved.
         partition.fire(&mut self.fired);
-        let was_passed = self.replication.repairs.damaged.get(&key).is_some_and(|it| it.was_passed);
-        if was_passed && matches!(partition.role, Role::Leader(_)) && partition.log.config().has_live_start {
-            partition.notify_subscribers(PartitionChange::Resigned, &mut self.responses);
-            partition.notify_subscribers(partition.current_state(), &mut self.responses);
-        } else if repair.plan.refill == Refill::Whole {
+        if repair.plan.refill == Refill::Whole {
             partition.notify_subscribers(PartitionChange::Replaced, &mut self.responses);
         }
         let needs_copy =
@@ -533,7 +497,7 @@ impl Partitions {
         if partition.log.holes().iter().any(needs_copy) {
             self.on_repair_setback(now, node, key, Cause::FailedRepair, effects);
         } else if let Some(damaged) = self.replication.repairs.damaged.get_mut(&key) {
-            damaged.setbacks_count = 0;
+            damaged.failures_count = 0;
         }
         self.retention.remove_later(now, node, work.delay_ms, Removal::Segments(work.leftovers()));
         Schedule::mark_changed(self, key);
@@ -545,14 +509,18 @@ impl Partitions {
         now: Now,
         node: &mut Node,
         key: PartitionKey,
-        run: &Run,
+        run: &mut Run,
         error: CleanError,
         effects: &mut Effects,
     ) {
+        let is_swapping = matches!(run.stage, Stage::Swapping(_));
+        match is_swapping {
+            true => run.not_before = now.mono.after_ms(SWAP_RETRY_MS),
+            false => run.stage = Stage::Ending(Outcome::Failed),
+        }
         let failure = match error {
             CleanError::Unreadable(segment, position) => {
                 Self::report_corruption(node, key, segment, position);
-                self.count_repair_failure(now, key, run);
                 return self.on_repair_setback(now, node, key, Cause::FailedRepair, effects);
             }
             CleanError::NoSpace { .. } => IoFailure::Full(Shortage::Space),
@@ -564,26 +532,22 @@ impl Partitions {
             let fields = || [hole_fields(partition, &run.hole), vec![failure.field()]].concat();
             node.log_limiter.log(now.mono, effects, Level::Warn, "failed to repair a log; retrying", fields);
         }
-        // Appends detect a full or broken disk themselves.
-        match failure {
-            IoFailure::Full(_) => self.on_repair_setback(now, node, key, Cause::NoSpaceToRepair, effects),
-            IoFailure::Broken(_) | IoFailure::Short
-                if !failure.is_denied() && !matches!(run.stage, Stage::Swapping(_)) =>
-            {
-                let is_lasting = self.count_repair_failure(now, key, run) >= FAILURES_COUNT_MAX;
-                // Without an errno, nothing shows that the disk is at fault.
-                if is_lasting && matches!(failure, IoFailure::Broken(1..)) {
-                    self.on_log_failure(node, key, failure, effects);
-                } else {
-                    self.on_repair_setback(now, node, key, Cause::FailedRepair, effects);
-                }
+        let failures_count = self.replication.repairs.damaged.get(&key).map_or(0, |it| it.failures_count) + 1;
+        // Appends detect a full or broken disk themselves. Only an errno shows that the disk is at fault.
+        let cause = match failure {
+            IoFailure::Full(_) => Cause::NoSpaceToRepair,
+            IoFailure::Broken(1..) if failures_count >= FAILURES_COUNT_MAX => {
+                return self.on_log_failure(node, key, failure, effects);
             }
-            _ => self.on_log_failure(node, key, failure, effects),
+            IoFailure::Broken(_) | IoFailure::Short if !failure.is_denied() && !is_swapping => {
+                Cause::FailedRepair
+            }
+            _ => return self.on_log_failure(node, key, failure, effects),
+        };
+        if cause == Cause::NoSpaceToRepair && !is_swapping {
+            run.stage = Stage::Ending(Outcome::NoSpace);
         }
-    }
-
-    fn count_repair_failure(&mut self, now: Now, key: PartitionKey, run: &Run) -> u32 {
-        self.replication.repairs.damaged.get_mut(&key).map_or(0, |it| it.count_failure(now.mono, &run.hole))
+        self.on_repair_setback(now, node, key, cause, effects);
     }
 
     /// A leader resigns if its consumers would wait long, although another replica has the records.
@@ -597,29 +561,13 @@ impl Partitions {
     ) {
         let is_leader = self.get(key).is_some_and(|it| matches!(it.role, Role::Leader(_)));
         let Some(damaged) = self.replication.repairs.damaged.get_mut(&key) else { return };
-        damaged.setbacks_count += 1;
-        let is_due = cause == Cause::NoSpaceToRepair || damaged.setbacks_count >= SETBACKS_COUNT_MAX;
+        damaged.failures_count += u32::from(cause == Cause::FailedRepair);
+        let is_due = cause == Cause::NoSpaceToRepair || damaged.failures_count >= RESIGN_FAILURES_COUNT;
         if is_leader && is_due && damaged.may_resign_at <= now.mono {
-            (damaged.setbacks_count, damaged.may_resign_at) = (0, now.mono.after_ms(RESIGN_INTERVAL_MS));
+            damaged.may_resign_at = now.mono.after_ms(RESIGN_INTERVAL_MS);
             self.resign_writable(now, node, key, cause, effects);
         }
     }
-}
-
-/// Whether retention would delete the batches below `start` if a segment ended there, or there are none.
-fn is_expired(
-    segments: &Segments<'_>,
-    size_bytes: u64,
-    start: Offset,
-    config: &LogConfig,
-    now: Now,
-) -> io::Result<bool> {
-    let below_bytes = segments.bytes_below(start)?;
-    let left_bytes = size_bytes.saturating_sub(below_bytes);
-    let age_ms = segments.max_timestamp_below(start)?.map_or(0, |it| now.wall.0.saturating_sub(it.0));
-    Ok(below_bytes == 0
-        || (0..=left_bytes as i64).contains(&config.retention_bytes)
-        || (0..age_ms).contains(&config.retention_ms))
 }
 
 /// Fetches as a consumer does, so the other replica may be Kafka's. `IsCatchUp` tells Corelog the difference.
@@ -632,12 +580,8 @@ fn fetch(
     effects: &mut Effects,
 ) -> Token {
     let partition = key.partition.0;
-    let entry = FetchPartition {
-        partition,
-        fetch_offset: offset.0,
-        partition_max_bytes: max_bytes,
-        ..Default::default()
-    };
+    let (fetch_offset, partition_max_bytes) = (offset.0, max_bytes);
+    let entry = FetchPartition { partition, fetch_offset, partition_max_bytes, ..Default::default() };
     let topics = vec![FetchTopic { topic_id: key.topic, partitions: vec![entry], ..Default::default() }];
     let request = FetchRequest { max_bytes, topics, is_catch_up: true, ..Default::default() };
     peers::send(node, Issuer::Partition, Peer::CatchUp(id), &request, None, effects)

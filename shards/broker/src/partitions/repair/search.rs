@@ -100,6 +100,7 @@ impl Search {
     /// For `Whole`: takes all batches that the only replica has at these offsets. This log has nothing but
     /// holes below `lost_end`.
     pub fn take_whole(&mut self, offsets: Range<Offset>, lost_end: Offset) {
+        assert_eq!(self.replicas.len(), 1, "a compacted log comes from one replica");
         (self.next, self.taken_end) = (offsets.start, Offset::ZERO);
         self.shared_loss = offsets.start..lost_end.min(self.offsets.end);
         self.offsets = offsets;

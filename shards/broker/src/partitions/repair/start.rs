@@ -3,10 +3,9 @@
 //! A tiered log drops those segments if remote storage has them. Once no replica has the records, the leader
 //! starts its log later, as Kafka does, and its followers follow.
 //!
-//! Invariant: the log start offset passes no record of another replica or of the remote tier.
+//! Invariant: the log start offset passes no record that another replica can supply, or the remote tier has.
 
-use protocol::{Now, Offset};
-use storage::log::HoleState;
+use protocol::{BrokerId, Now, Offset};
 use storage::remote::records::METADATA_TOPIC;
 
 use crate::messages::effect::Effects;
@@ -16,7 +15,7 @@ use crate::node::Node;
 use crate::partitions::Partitions;
 use crate::partitions::lifecycle::Entry;
 use crate::partitions::maintenance::Schedule;
-use crate::partitions::partition::Role;
+use crate::partitions::partition::{Partition, Role};
 
 pub(in crate::partitions) const STARTS_LATER: &str =
     "the oldest segment files were removed or emptied; the log starts later";
@@ -31,6 +30,22 @@ pub(super) struct StartCheck {
     pub is_undecided: bool,
     /// No hole below this is repaired, since remote storage may turn out to have the records.
     pub copied_end: Option<Offset>,
+}
+
+impl Partition {
+    /// Called before a leader replaces its log with that of `supplier`. Keeping earlier records than that has
+    /// would mix two compactions, so the log starts where the earliest in-sync follower's does, as it would
+    /// after an election. Returns whether the log start offset has moved.
+    pub(super) fn maybe_start_with_followers(&mut self, supplier: BrokerId, lacking: &[BrokerId]) -> bool {
+        let (isr, config) = (&self.isr, self.log.config());
+        let may_supply = isr.members.iter().filter(|id| **id == supplier || !lacking.contains(id));
+        let start = may_supply.filter_map(|id| isr.follower(*id)).map(|it| it.log_start).min();
+        let may_move = config.delete && config.tiering.is_none() && !self.log.is_held();
+        may_move
+            && matches!(self.role, Role::Leader(_))
+            && isr.members.contains(&supplier)
+            && start.is_some_and(|start| self.log.delete_records(start) == Ok(true))
+    }
 }
 
 impl Partitions {
@@ -60,8 +75,8 @@ impl Partitions {
             Err(_) => false,
         };
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return undecided };
+        let lost_end = partition.pass_gaps(from);
         let log = &mut partition.log;
-        let lost_end = log.pass_holes(from, |hole, state| !hole.has_bytes() && state == HoleState::Lost);
         // Remote log metadata that is restored brings back the offsets before the local log.
         let may_move = matches!(partition.role, Role::Leader(_)) && !has_remote && log.log_start() == from;
         let is_due = may_move && lost_end > from;

@@ -259,11 +259,6 @@ impl Isr {
         self.followers.iter().filter(counts)
     }
 
-    /// Whether a reassignment adds this replica.
-    pub(in crate::partitions) fn is_adding(&self, id: BrokerId) -> bool {
-        self.adding.contains(&id)
-    }
-
     /// Checks that a broker may fetch as a follower. A fetch with a leader epoch may reflect an assignment
     /// that this broker has not seen yet.
     pub fn admits(

@@ -7,7 +7,6 @@ use metadata::config::topic::is_throttled;
 use metadata::image::Image;
 use protocol::{BrokerId, ErrorCode, Mono, Now, Offset};
 use raft::bugs;
-use storage::log::HoleState;
 use storage::names::DirName;
 
 use super::following::BEYOND;
@@ -74,8 +73,7 @@ impl Partition {
         let rack_of = |id| node.image.brokers.get(&id).and_then(|broker| broker.rack.as_deref());
         let rack = rack_of(neighbour).filter(|rack| Some(*rack) != rack_of(node.identity.id))?;
         // A follower on Kafka stops before a hole that ends the log, but counts as past it.
-        if self.log.hole_at(offset.plus(-1)).is_some_and(|it| self.log.hole_state(it) > HoleState::Searching)
-        {
+        if self.log.hole_at(offset.plus(-1)).is_some_and(|it| self.log.is_lost(it)) {
             return None;
         }
         let serves = |it: &&Follower| {
@@ -143,8 +141,7 @@ impl Partition {
         let offset = if bugs::is_injected("sent-as-written") { sent.0.max(offset) } else { offset };
         let Some(context) = self.isr_context(now, node).filter(|it| offset <= it.end) else { return false };
         // Not every follower can pass a hole without a later batch, and until then it has all that there is.
-        let offset =
-            if self.log.holes().is_empty() { offset } else { self.pass_holes_for(replica.id, offset) };
+        let offset = if self.log.holes().is_empty() { offset } else { self.log.pass_lost(offset) };
         if self.isr.on_fetch(replica, offset, sent, &context) {
             proposed.push(self.key);
         }
