@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use it::balancing::Tool;
 use it::cluster::{BOTH, BROKER, CONTROLLER, Cluster, connect, corelog, eventually, wait_until};
 use it::folder::Folder;
 use it::mount::small_disk;
@@ -184,4 +185,87 @@ fn a_broker_with_a_copied_directory_id_logs_the_cause_at_its_first_rejection() {
     cluster[2].start();
     cluster[2]
         .wait_until("it names the cause", |node| node.times_logged("directory.id in meta.properties") > 0);
+}
+
+/// Broker 1 has lost a segment of each topic. Broker 3 has it and is gone for good, and broker 2 is new.
+#[test]
+fn readers_wait_for_a_dead_broker_until_the_partition_is_reassigned_to_its_in_sync_replicas() {
+    const OFFSETS: &str = "__consumer_offsets";
+    let settings = [
+        ("log.retention.ms", "-1"),
+        ("log.cleaner.enable", "false"),
+        ("corelog.shards", "1"),
+        ("offsets.topic.num.partitions", "1"),
+    ];
+    let mut cluster = Cluster::up("way-out", &[BOTH, BROKER, BROKER], &settings);
+    let create = |topic: &str, replicas: &str, configs: &str| {
+        let args = format!(
+            "--create --topic {topic} --replica-assignment {replicas} --config segment.ms=1 {configs}"
+        );
+        cluster.tool("topics", &args).expect("it is created");
+    };
+    create("t", "1:2:3", "");
+    create("moved", "1:3", "");
+    create(OFFSETS, "1:3", "--config cleanup.policy=compact");
+    cluster[2].stop();
+    let commit = |cluster: &Cluster, offset: i64| {
+        let args = format!("--group g --topic t:0 --reset-offsets --to-offset {offset} --execute");
+        eventually("the offset is committed", || cluster.tool("consumer-groups", &args).ok());
+    };
+    for number in 0..4 {
+        for topic in ["t", "moved"] {
+            eventually("it is acknowledged", || {
+                try_produce(&cluster[1], topic, 1_700_000_000_000 + 10 * number)
+            });
+        }
+        commit(&cluster, number);
+    }
+    cluster[3].stop();
+    cluster[1].stop();
+    for topic in ["t", "moved", OFFSETS] {
+        fs::remove_file(&segments(&cluster[1].data().join(format!("{topic}-0")))[1]).expect("it is there");
+    }
+    cluster.start([1, 2]);
+
+    // The follower waits at the hole, and so do the replacements of broker 3.
+    let waits = |topic: &str| {
+        let named =
+            |line: &str| line.contains("readers wait for these brokers") && line.contains("brokers=3");
+        let log = fs::read_to_string(cluster[1].log_file()).unwrap_or_default();
+        log.lines().any(|line| named(line) && line.contains(&format!("partition={topic}-0")))
+    };
+    wait_until("the log names broker 3", || ["t", "moved", OFFSETS].into_iter().all(waits));
+    let status = cluster.tool("cluster status", "").expect_err("it is not healthy");
+    assert!(status.contains("may wait for broker 3") && status.contains("first reassign"), "{status}");
+    let reassign = |topics: &[&str], replicas: &str| {
+        let rows =
+            topics.iter().map(|it| format!(r#"{{"topic":"{it}","partition":0,"replicas":{replicas}}}"#));
+        let plan = format!(r#"{{"version":1,"partitions":[{}]}}"#, Vec::from_iter(rows).join(","));
+        let file = cluster[1].folder().file("plan.json", &plan);
+        let args = format!("--execute --additional --reassignment-json-file {}", file.display());
+        cluster.tool("reassign-partitions", &args).expect("the plan is accepted");
+    };
+    let decommission = Tool::start(&cluster, "decommission --broker 3");
+    decommission.wait_for("The move of moved-0 is stalled: its hole waits for broker 3. Start it, or first");
+    decommission.wait_for("The move of __consumer_offsets-0 is stalled: its hole waits for broker 3");
+    let fetch = |topic| connect(cluster[1].address())?.fetch(topic, 0, Offset(1), &Default::default()).ok();
+    for topic in ["t", "moved"] {
+        assert!(fetch(topic).is_none());
+        cluster.wait_for(topic, "broker 2 waits", |now| now.isr == [1] && now.replicas.contains(&2));
+    }
+
+    for replicas in [&[1][..], &[1, 2]] {
+        reassign(&["t", "moved", OFFSETS], &format!("{replicas:?}"));
+        for topic in ["t", "moved", OFFSETS] {
+            cluster
+                .wait_for(topic, "it is reassigned", |now| now.replicas == replicas && now.isr == replicas);
+        }
+    }
+    for topic in ["t", "moved"] {
+        assert_eq!(eventually("the hole is passed", || fetch(topic)).records[0].offset, Offset(2));
+    }
+    let group =
+        eventually("the group is loaded", || cluster.tool("consumer-groups", "--describe --group g").ok());
+    assert!(Vec::from_iter(group.split_whitespace()).join(" ").contains("g t 0 3 4 1"), "{group}");
+    decommission.finish(0);
 }

@@ -152,7 +152,7 @@ impl Admin for Cluster {
 
     fn log_dirs(&mut self, broker: i32) -> Result<DescribeLogDirsResponse<'static>, Exception> {
         let timeout = self.timeout().min(LOG_DIRS_TIMEOUT);
-        self.with_timeout(timeout, |cluster| replicas::describe_log_dirs(cluster, broker))
+        self.with_timeout(timeout, |cluster| replicas::describe_log_dirs_with(cluster, broker, true))
     }
 
     fn deleted_bytes(&mut self, broker: i32) -> Result<BTreeMap<String, u64>, Exception> {

@@ -93,10 +93,14 @@ impl Progress {
         }
         let is_long_ago = |ms| now_ms.saturating_sub(ms) >= settings.stall_after_ms;
         let pace = if is_long_ago(tracked.grown_ms) { Stall::NothingCopied } else { Stall::TooSlow };
-        let stall = obstacle.or_else(|| {
-            let cause = || failed_target(planned, snapshot).or_else(|| lagging_replica(planned, snapshot));
-            is_long_ago(tracked.advanced_ms).then(|| cause().unwrap_or(pace))
-        });
+        // A hole that is lost already stops no copy.
+        let is_idle = now_ms.saturating_sub(tracked.grown_ms) >= settings.stall_after_ms / 10;
+        let stall =
+            obstacle.or_else(|| awaited_replica(planned, snapshot).filter(|_| is_idle)).or_else(|| {
+                let cause =
+                    || failed_target(planned, snapshot).or_else(|| lagging_replica(planned, snapshot));
+                is_long_ago(tracked.advanced_ms).then(|| cause().unwrap_or(pace))
+            });
         let planned = Move { reason: tracked.status.planned.reason, ..planned.clone() };
         if stall != tracked.status.stall {
             events.extend(stall.map(|cause| Event::Stalled(planned.clone(), cause)));
@@ -190,4 +194,10 @@ fn lagging_replica(planned: &Move, snapshot: &Snapshot) -> Option<Stall> {
     let isr = &snapshot.partition(&name(planned))?.isr;
     let lagging = planned.to.iter().find(|id| !isr.contains(id))?;
     added(planned).all(|id| isr.contains(&id)).then_some(Stall::OutOfSync(*lagging))
+}
+
+fn awaited_replica(planned: &Move, snapshot: &Snapshot) -> Option<Stall> {
+    let name = name(planned);
+    snapshot.log(snapshot.partition(&name)?.leader, &name).filter(|log| log.has_hole)?;
+    planned.from.iter().copied().find(|id| snapshot.log(*id, &name).is_none()).map(Stall::Hole)
 }

@@ -115,7 +115,7 @@ impl Queue {
             };
             for id in busy_brokers(planned, snapshot) {
                 let mut first_class = first_class;
-                if stall == Some(Stall::NothingCopied) && first_class == 0 {
+                if matches!(stall, Some(Stall::NothingCopied | Stall::Hole(_))) && first_class == 0 {
                     let sum = waived.entry(id).or_default();
                     *sum += weight(planned);
                     first_class = usize::from(*sum <= weight_max.saturating_mul(WAIVED_ROUNDS_MAX));

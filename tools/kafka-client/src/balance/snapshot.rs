@@ -38,6 +38,7 @@ pub(super) struct Log {
     /// An index into the broker's dirs.
     pub dir: usize,
     pub size_bytes: u64,
+    pub has_hole: bool,
 }
 
 /// Those of `names` that ACLs hide from the user, as opposed to those that are visible or deleted.
@@ -288,7 +289,7 @@ impl Snapshot {
                     && (now.leader < 0 || !now.isr.contains(&broker)),
                 size_bytes: log.map_or(0, |log| log.size_bytes),
                 dir: log.map(|log| log.dir),
-                future: future.map(|Log { dir, size_bytes }| FutureReplica { dir, size_bytes }),
+                future: future.map(|Log { dir, size_bytes, .. }| FutureReplica { dir, size_bytes }),
             }
         });
         let leader = (now.leader >= 0).then_some(now.leader);
@@ -315,10 +316,8 @@ impl Disks {
             });
             for topic in &result.topics {
                 let logs = topic.partitions.iter().map(|log| {
-                    (
-                        (log.partition_index, log.is_future_key),
-                        Log { dir, size_bytes: bytes(log.partition_size) },
-                    )
+                    let (size_bytes, has_hole) = (bytes(log.partition_size), log.first_hole_offset >= 0);
+                    ((log.partition_index, log.is_future_key), Log { dir, size_bytes, has_hole })
                 });
                 disks.logs.entry(topic.name.to_string()).or_default().extend(logs);
             }

@@ -1,5 +1,6 @@
 //! What a step of the driver reports.
 
+use crate::health::problems::WAY_OUT;
 use planner::Move;
 use std::fmt;
 
@@ -54,6 +55,8 @@ pub enum Stall {
     NoLeader,
     /// The new replicas are in sync, and the controller waits for this old one.
     OutOfSync(i32),
+    /// The leader has a hole, whose records this stopped broker may have.
+    Hole(i32),
     /// The copy grows, but no faster than the partition.
     TooSlow,
     NothingCopied,
@@ -86,6 +89,7 @@ impl fmt::Display for Stall {
             Self::TargetDirFailed(broker) => write!(f, "a log dir of target broker {broker} has failed"),
             Self::NoLeader => f.write_str("the partition has no leader to copy from"),
             Self::OutOfSync(broker) => write!(f, "the replica on broker {broker} is out of sync"),
+            Self::Hole(broker) => write!(f, "its hole waits for broker {broker}. {WAY_OUT}"),
             Self::TooSlow => f.write_str("the partition grows as fast as it is copied; raise the throttle"),
             Self::NothingCopied => {
                 f.write_str("nothing is being copied; check the throttle and the target's log")

@@ -44,6 +44,8 @@ pub struct LogDir {
     pub replica_count: usize,
     /// Each replica that the broker cannot read in full, as its name and the cause.
     pub unreadable: Vec<String>,
+    /// The topic and index of those that have a hole, and its first offset.
+    pub holes: Vec<(String, i32, i64)>,
 }
 
 /// The registered brokers, fenced ones included.
@@ -149,12 +151,12 @@ impl LogDir {
         let code = result.error_code;
         let offline = (result.offline_replicas.iter())
             .map(|it| format!("{}-{} is offline: {}.", it.topic, it.partition_index, it.cause));
-        let holes = result.topics.iter().flat_map(|topic| {
+        let holes = Vec::from_iter(result.topics.iter().flat_map(|topic| {
             let damaged = topic.partitions.iter().filter(|it| it.first_hole_offset >= 0 && !it.is_future_key);
-            damaged.map(|it| {
-                let (name, index, offset) = (&topic.name, it.partition_index, it.first_hole_offset);
-                format!("{name}-{index} has missing or corrupt records at offset {offset}.")
-            })
+            damaged.map(|it| (topic.name.to_string(), it.partition_index, it.first_hole_offset))
+        }));
+        let damaged = (holes.iter()).map(|(name, index, at)| {
+            format!("{name}-{index} has missing or corrupt records at offset {at}.")
         });
         Self {
             path: result.log_dir.to_string(),
@@ -164,7 +166,8 @@ impl LogDir {
             usable_bytes: known(result.usable_bytes),
             size_bytes: replicas().map(|replica| replica.partition_size).fold(0, i64::saturating_add),
             replica_count: replicas().filter(|replica| !replica.is_future_key).count(),
-            unreadable: offline.chain(holes).collect(),
+            unreadable: offline.chain(damaged).collect(),
+            holes,
         }
     }
 

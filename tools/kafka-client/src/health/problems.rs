@@ -28,6 +28,10 @@ const MANUAL: [(&str, &str); 14] = [
     ("stale_cordon", "balancing.md#decommission-a-broker"),
 ];
 
+/// For a broker that a hole waits for. A replacement in one step would wait for it too.
+pub const WAY_OUT: &str =
+    "Start it, or first reassign the partition to its in-sync replicas alone, and then add replicas";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
     Critical,
@@ -52,6 +56,7 @@ pub fn find(
     let mut problems = of_quorum(quorum);
     problems.extend(of_partitions(degraded, brokers));
     problems.extend(brokers.iter().flat_map(|(&id, broker)| of_broker(id, broker)));
+    problems.extend(brokers.keys().filter_map(|&id| of_awaited(id, brokers, degraded)));
     problems.extend(of_min_isr(brokers));
     problems.sort_by_key(|problem| (problem.severity, problem.rank()));
     problems
@@ -120,6 +125,19 @@ fn of_replicas(id: i32, broker: &Broker) -> Option<Problem> {
     }
     let title = format!("Broker {id} cannot read {count} replica{}", if count == 1 { "" } else { "s" });
     (count > 0).then_some(Problem { severity: Severity::Critical, kind: "replica_unreadable", title, cause })
+}
+
+/// Readers wait at a hole until every replica of its partition has responded.
+fn of_awaited(id: i32, brokers: &BTreeMap<i32, Broker>, degraded: &Degraded<'_>) -> Option<Problem> {
+    let dirs = |id: &i32| brokers[id].dirs.iter().flatten();
+    let is_away = brokers[&id].state != State::Up || dirs(&id).any(|dir| dir.error.is_some());
+    let holes = brokers.keys().filter(|_| is_away).flat_map(dirs).flat_map(|dir| &dir.holes);
+    let holes = BTreeSet::from_iter(holes.map(|(topic, index, _)| (topic.as_str(), *index)));
+    let mut assigned = degraded.under_replicated.iter().filter(|(_, it)| it.replicas.contains(&id));
+    let (topic, Partition { index, .. }) = assigned.find(|it| holes.contains(&(it.0, it.1.index)))?;
+    let title = format!("Readers at a hole may wait for broker {id}");
+    let cause = format!("It may have the only copy of the records that {topic}-{index} lacks. {WAY_OUT}.");
+    Some(Problem { severity: Severity::Critical, kind: "replica_unreadable", title, cause })
 }
 
 fn of_log_dir(id: i32, dir: &LogDir) -> Option<Problem> {
@@ -398,6 +416,29 @@ mod tests {
         };
         assert!(is_named(&[1], &[]) && is_named(&[1], &[3]));
         assert!(!is_named(&[1, 2], &[]) && !is_named(&[1], &[2, 3]));
+    }
+
+    #[test]
+    fn a_stopped_broker_is_named_for_the_holes_of_its_own_partitions() {
+        let partition = |index, replicas: &[i32]| Partition {
+            index,
+            error_code: 0,
+            leader: 1,
+            leader_epoch: 0,
+            replicas: replicas.to_vec(),
+            isr: vec![1],
+        };
+        let partitions = [partition(0, &[1, 2, 3]), partition(1, &[1, 4]), partition(2, &[1, 3])];
+        let mut degraded = Degraded::find(&[]);
+        degraded.under_replicated.extend(partitions.iter().map(|it| ("t", it)));
+        let dir = LogDir { holes: vec![("t".into(), 0, 7)], ..LogDir::default() };
+        let up = |dirs| Broker { state: State::Up, dirs, ..Broker::default() };
+        let brokers =
+            [(1, up(Some(vec![dir]))), (2, up(None)), (3, Broker::default()), (4, Broker::default())].into();
+        let named = Vec::from_iter((1..=4).filter_map(|id| of_awaited(id, &brokers, &degraded)));
+        let [Problem { title, cause, .. }] = &named[..] else { panic!("{named:?}") };
+        assert_eq!(title, "Readers at a hole may wait for broker 3");
+        assert!(cause.contains("t-0 lacks. Start it, or first reassign"), "{cause}");
     }
 
     #[test]

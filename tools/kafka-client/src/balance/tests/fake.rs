@@ -42,6 +42,7 @@ pub struct Fake {
     /// A request with such a lookup times out.
     pub is_store_hung: bool,
     pub copied_per_tick: i64,
+    pub has_holes: bool,
     pub full_brokers: BTreeSet<i32>,
     /// By broker and path.
     pub offline_dirs: BTreeSet<(i32, &'static str)>,
@@ -219,6 +220,7 @@ impl Fake {
                 partition_index: name.1,
                 partition_size,
                 is_future_key,
+                first_hole_offset: if self.has_holes { 0 } else { -1 },
                 ..Default::default()
             })
         };

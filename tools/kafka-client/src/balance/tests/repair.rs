@@ -90,6 +90,19 @@ fn a_repair_that_copies_nothing_holds_up_other_repairs_only_from_a_limit_on() {
 }
 
 #[test]
+fn a_decommission_that_waits_at_a_hole_names_the_dead_broker_and_the_way_out() {
+    for (has_holes, copied_per_tick) in [(true, 0), (false, 0), (true, MIB)] {
+        let mut fake = Fake::new(4);
+        (fake.has_holes, fake.copied_per_tick) = (has_holes, copied_per_tick);
+        fake.set_running(4, false);
+        let mut driver = driver("one", Task::Decommission(vec![4]));
+        let status = until(&mut fake, &mut driver, |it| it.state == State::Stalled || it.state.is_final());
+        let text = "its hole waits for broker 4. Start it, or first reassign the partition to its in-sync";
+        assert_eq!(reports(&status, text), has_holes && copied_per_tick == 0, "{status:?}");
+    }
+}
+
+#[test]
 fn a_dead_broker_without_a_replacement_is_not_marked() {
     let mut fake = Fake::new(4);
     fake.set_running(4, false);
