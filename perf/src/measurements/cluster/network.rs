@@ -113,8 +113,9 @@ const LOWER_RATES: [f64; 5] = [800.0, 600.0, 450.0, 300.0, 200.0];
 const CHOICE_SECONDS: f64 = 3.0;
 const VALUE_SIZE: usize = 1024;
 const BATCH_RECORDS_COUNT: usize = 100;
-/// Longer than a short retransmission timeout, and shorter than Linux's.
-const BATCH_INTERVAL_SECONDS: f64 = 0.15;
+/// Longer than a short retransmission timeout, and shorter than Linux's. It divides a round and its lead, or
+/// the few requests would not seem to hold their rate.
+const BATCH_INTERVAL_SECONDS: f64 = 0.125;
 const WARM_VALUE_SIZE: usize = 100;
 /// A connection sends one request in this time, which is longer than any usual write.
 const CONNECTION_INTERVAL_SECONDS: f64 = 0.05;
@@ -169,7 +170,7 @@ fn begin(run: &Run) -> io::Result<Report> {
     let method = format!(
         "A fixed rate of 1 KiB requests with `acks=all`, each alone on its connection. Partitions: {partitions}, with three \
          replicas and one shard a node. A row names the round trip between the nodes; with `loss`, one packet in 10,000 is \
-         lost. `batches` has a request of 100 KiB every 150 ms instead. TCP has Linux's defaults. \
+         lost. `batches` has a request of 100 KiB every 125 ms instead. TCP has Linux's defaults. \
          The clients are near, and all processes share all CPUs. {rounds} rounds of {readme_seconds} s in `1ms`, and of \
          {seconds} s in the other rows. The bare server sends without waiting. `cpu_percent` is of one core, for the three \
          nodes; `used_percent` is of all CPUs, for the nodes, the generator and the network.{}",
