@@ -281,7 +281,7 @@ fn headline(options: &Options<'_>) -> io::Result<()> {
     let keyed_file = file.with_file_name("keyed.json");
     let keyed = Results::read_or_default(&keyed_file)?;
     if options.has("--render") && keyed_file.exists() {
-        std::fs::write(keyed_file.with_extension("md"), keyed::report::markdown(&keyed))?;
+        keyed::report::save(&keyed, &keyed_file)?;
     }
     let results = Results::read(&file)?.with_keyed(&keyed);
     println!("\n{}\nsaved as {}", pages::figures(&results), file.display());

@@ -188,7 +188,9 @@ impl Saved {
     fn readme(&self) -> String {
         let lines = UNDER_LOAD.iter().chain(&README_ONLY).map(|line| (line, self.pair(line).ok()));
         let lines: Vec<_> = lines.filter(|(line, pair)| pair.is_some() || !line.is_of_network()).collect();
-        format!("{}\n{}\n", table(&lines, "perf/results"), conditions(&origins(&lines)))
+        let jvm =
+            "Kafka's JVM has its default garbage collector, or a low-pause one where the row says *tuned*.";
+        format!("{}\n{} {jvm}\n", table(&lines, "perf/results"), conditions(&origins(&lines)))
     }
 
     /// A line that has no pair is left out.
@@ -198,7 +200,7 @@ impl Saved {
         let mut origins = origins(&lines);
         origins.extend(trouble.own_sides().map(|side| ("the sick node", side)));
         let spare = if lines.iter().any(|(line, _)| line.is_of_network()) {
-            "\nIn the rows of write latency, Kafka had CPU to spare and its default garbage collector."
+            "\nIn the rows of write latency, Kafka had CPU to spare."
         } else {
             ""
         };

@@ -5,7 +5,7 @@
 //! - Both figures are of the same machine and the same file system.
 //! - A latency or a CPU share is compared only at one rate, which both brokers held. Behind a backlog, a
 //!   latency grows with the length of the round.
-//! - Kafka's tail is not explained by the host's pauses.
+//! - Kafka's tail is not explained by the host's pauses, unless it is shorter than Corelog's even so.
 
 use std::fmt;
 
@@ -87,7 +87,10 @@ pub(crate) fn check(
             return Err(Mismatch::Rate);
         }
     }
-    if results.is_hosts(kafka.row, &format!("{}.{quantity}", kafka.name)) {
+    // A pause can only lengthen a tail, so it cannot explain why Kafka won.
+    let tails = sides.map(|side| side.median(results, quantity));
+    let has_kafka_won = matches!(tails, [Some(own), Some(other)] if other <= own);
+    if !has_kafka_won && results.is_hosts(kafka.row, &format!("{}.{quantity}", kafka.name)) {
         return Err(Mismatch::Disturbed);
     }
     Ok(())
@@ -169,10 +172,12 @@ mod tests {
     }
 
     #[test]
-    fn tail_of_kafka_that_the_host_explains_is_no_baseline() {
-        let tail = |probe| [("kafka.p99_ms", 16.0), ("kafka.probe_p99_ms", probe)];
-        assert_eq!(verdict("p99_ms", &tail(11.0)), Err(Mismatch::Disturbed));
-        assert_eq!(verdict("p99_ms", &tail(1.0)), Ok(()));
+    fn tail_of_kafka_that_the_host_explains_is_compared_only_if_it_wins() {
+        let tails =
+            |own, probe| [("corelog.p99_ms", own), ("kafka.p99_ms", 16.0), ("kafka.probe_p99_ms", probe)];
+        assert_eq!(verdict("p99_ms", &tails(2.0, 11.0)), Err(Mismatch::Disturbed));
+        assert_eq!(verdict("p99_ms", &tails(2.0, 1.0)), Ok(()));
+        assert_eq!(verdict("p99_ms", &tails(28.0, 11.0)), Ok(()));
     }
 
     #[test]

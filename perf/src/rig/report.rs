@@ -1,6 +1,8 @@
 //! The report of a command that measures in one go: its rounds, its goals, and its files.
 //!
 //! A command adds the figures of each round and names its goals. The tables follow from those.
+//!
+//! Invariant: the goals are on the terminal and in the JSON, and on no page.
 
 use std::fmt::{self, Display, Write};
 use std::fs;
@@ -20,6 +22,8 @@ use crate::rig::table::{Table, cells, text};
 
 /// Below this part of its rate, a load has built up a backlog.
 pub(crate) const HELD_PERCENT_MIN: f64 = 99.0;
+/// The JSON's names for the cells of a goal.
+const GOAL_FIELDS: [&str; 5] = ["row", "figure", "measured", "goal", "met"];
 
 #[derive(Default)]
 pub struct Report {
@@ -40,6 +44,13 @@ pub struct Report {
     pub warm_ups: Vec<WarmUp>,
     /// An SVG to save beside the tables.
     pub plot: Option<String>,
+}
+
+/// Where a result is shown. Users read the pages, and the project's goals tell them nothing.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Medium {
+    Terminal,
+    Page,
 }
 
 /// A bound on Corelog's median, divided by the median that it is held against.
@@ -143,12 +154,19 @@ impl Report {
         self.results.is_hosts(row, &format!("{side}.{quantity}"))
     }
 
+    /// The tables with the goals, for the terminal.
     #[must_use]
     pub fn markdown(&self) -> String {
+        self.render(Medium::Terminal)
+    }
+
+    fn render(&self, medium: Medium) -> String {
         text(|out| {
             writeln!(out, "{}\n", self.head)?;
             self.put_figures(out)?;
-            self.put_goals(out)?;
+            if medium == Medium::Terminal {
+                self.put_goals(out)?;
+            }
             self.notes.iter().try_for_each(|note| writeln!(out, "\n{note}"))?;
             if let Some(baseline) = self.baseline {
                 baseline.put_section(out, &self.warm_ups, &self.idle_rows())?;
@@ -162,12 +180,14 @@ impl Report {
         fs::create_dir_all(folder)?;
         let (path, mut json) = (folder.join(format!("{}.md", self.stem)), self.fields.clone());
         json["result"] = self.results.0.clone();
+        let goals = self.goals.iter().filter_map(|goal| self.judge(goal));
+        json["goals"] = goals.map(|cells| GOAL_FIELDS.into_iter().zip(cells).collect::<Value>()).collect();
         if let Some(baseline) = self.baseline {
             json["baseline"] = baseline.figures(&self.warm_ups);
         }
         fs::write(path.with_extension("json"), format!("{json}\n"))?;
         self.plot.iter().try_for_each(|plot| fs::write(path.with_extension("svg"), plot))?;
-        fs::write(&path, self.markdown()).map(|()| path)
+        fs::write(&path, self.render(Medium::Page)).map(|()| path)
     }
 
     /// With several sides, the table also has Corelog's median, or the first side's, divided by each other.
@@ -397,13 +417,16 @@ mod tests {
     }
 
     #[test]
-    fn saved_report_has_every_round_beside_the_fields_of_its_command() {
+    fn saved_json_has_every_round_and_goal_and_the_page_has_no_goal() {
         let mut report = Report { stem: "report", ..large_produces() };
         report.push("samples", json!(1));
         let dir = std::env::temp_dir().join(format!("perf-report-{}", std::process::id()));
         let file = report.save(&dir).unwrap().with_extension("json");
-        let saved: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
+        let saved: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+        let page = fs::read_to_string(file.with_extension("md")).unwrap();
         fs::remove_dir_all(dir).unwrap();
+        assert!(page.contains("| 600 (500..700) |") && !page.contains("at least"), "{page}");
+        assert_eq!([&saved["goals"][0]["goal"], &saved["goals"][0]["met"]], ["at least 2.4", "yes"]);
         assert_eq!(saved["samples"], json!([1]));
         assert_eq!(Results(saved["result"].clone()).values("large", "kafka.mb_per_s"), [200.0, 220.0]);
     }

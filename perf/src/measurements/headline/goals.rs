@@ -245,17 +245,25 @@ impl Goal {
         let [default, zgc] = ["kafka", KAFKA_ZGC].map(|name| {
             let kafka = Side { row: &names[1], name };
             let median = kafka.median(results, self.quantity)?;
-            Some(pairing::check(results, self.quantity, corelog, kafka).map(|()| median))
+            Some((median, pairing::check(results, self.quantity, corelog, kafka)))
         });
-        let side = match (default, zgc, self.bound) {
-            (Some(Ok(default)), Some(Ok(zgc)), AtLeast(_)) if zgc > default => KAFKA_ZGC,
-            (Some(Ok(default)), Some(Ok(zgc)), AtMost(_)) if zgc < default => KAFKA_ZGC,
-            (Some(Ok(_)), ..) | (None, None, _) => "kafka",
-            (_, Some(Ok(_)), _) => KAFKA_ZGC,
-            // The Kafka on Corelog's file system has the reason that matters.
-            (None | Some(Err(Mismatch::FileSystem)), Some(Err(mismatch)), _) | (Some(Err(mismatch)), ..) => {
-                return Err(mismatch);
+        let is_better =
+            |one: f64, other: f64| if let AtLeast(_) = self.bound { one > other } else { one < other };
+        let side = match (default, zgc) {
+            // A disturbed Kafka that beats the undisturbed one is the better Kafka.
+            (Some((default, Ok(()))), Some((zgc, Ok(()) | Err(Mismatch::Disturbed))))
+                if is_better(zgc, default) =>
+            {
+                KAFKA_ZGC
             }
+            (Some((default, Err(Mismatch::Disturbed))), Some((zgc, Ok(())))) if is_better(default, zgc) => {
+                "kafka"
+            }
+            (Some((_, Ok(()))), _) | (None, None) => "kafka",
+            (_, Some((_, Ok(())))) => KAFKA_ZGC,
+            // The Kafka on Corelog's file system has the reason that matters.
+            (None | Some((_, Err(Mismatch::FileSystem))), Some((_, Err(mismatch))))
+            | (Some((_, Err(mismatch))), _) => return Err(mismatch),
         };
         Ok((row, format!("{side}.{}", self.quantity)))
     }

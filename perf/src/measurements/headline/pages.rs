@@ -1,11 +1,13 @@
-//! Renders a headline result: the pairs for the manual, the goals, the plot, and the list of all rounds.
+//! Renders a headline result: the pairs for the manual, the comparisons, the plot, and all rounds.
+//!
+//! Invariant: the goals are on the terminal and in the JSON, and on no page.
 
 use std::fmt::{self, Write};
 use std::fs;
 use std::io;
 use std::path::Path;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::goals::{self, FETCH, GOALS, Goal, GoalResult, KEYED_GOALS, P99, Reference};
 use super::results::baseline_key;
@@ -13,23 +15,40 @@ use super::{ROWS, Row, plot};
 use crate::measurements::pairing::Pair;
 use crate::rig::baseline::COMPILER_PERCENT_MAX;
 use crate::rig::pauses::HOSTS_NOTE;
-use crate::rig::report::{Bound, HELD_PERCENT_MIN};
+use crate::rig::report::{Bound, HELD_PERCENT_MIN, Medium};
 use crate::rig::results::{Results, number};
 use crate::rig::servers::KAFKA_ZGC;
 use crate::rig::table::{Table, cells, text};
 
 pub const ROUNDS_MIN: usize = 3;
 
-/// Renders the table of goals, with the probe, the warm-ups and any failures.
+/// Renders the table of goals for the terminal, with the probe, the warm-ups and any failures.
 #[must_use]
 pub fn figures(results: &Results) -> String {
-    text(|out| put_figures(out, results))
+    text(|out| put_figures(out, results, Medium::Terminal))
 }
 
-/// Writes the plot, the goals and all rounds beside the JSON `file`.
+/// Adds the goals to the JSON `file`, and writes the plot and the page beside it.
 pub fn save(results: &Results, file: &Path) -> io::Result<()> {
+    save_goals(&evaluate_all(results), file)?;
     fs::write(file.with_extension("svg"), text(|out| plot::put_svg(out, &against_kafka(results))))?;
     fs::write(file.with_extension("md"), text(|out| put_rounds(out, results)))
+}
+
+/// Replaces the field `goals` of the JSON `file`. A goal whose figures were not compared is left out.
+pub(super) fn save_goals(goal_results: &[GoalResult], file: &Path) -> io::Result<()> {
+    let goals = goal_results.iter().filter_map(|result| {
+        Some(json!({
+            "row": result.goal.row.name(),
+            "figure": format!("`{}` / {}", result.goal.quantity, result.goal.reference_name()),
+            "measured": goals::ratio(result.ratio()?),
+            "goal": limit_of(result.goal),
+            "met": if result.is_met()? { "yes" } else { "no" },
+        }))
+    });
+    let mut saved = Results(serde_json::from_slice(&fs::read(file)?)?);
+    saved.0["goals"] = goals.collect();
+    saved.write(file)
 }
 
 /// Puts external text into a code span, in which Markdown and HTML have no effect.
@@ -50,6 +69,11 @@ fn ratio_of(result: &GoalResult) -> String {
     result.ratio().map_or(String::new(), |ratio| goals::ratio(ratio) + &result.marks())
 }
 
+fn limit_of(goal: Goal) -> String {
+    let bound = if matches!(goal.bound, Bound::AtLeast(_)) { "≥" } else { "≤" };
+    goal.limit().map_or(String::new(), |limit| format!("{bound} {}", goals::ratio(limit)))
+}
+
 fn put_footnotes(out: &mut String, goal_results: &[GoalResult]) -> fmt::Result {
     let cold = format!(
         "† Kafka's JIT compiler used {COMPILER_PERCENT_MAX} % of a core or more in these rounds, which favours Corelog."
@@ -61,40 +85,48 @@ fn put_footnotes(out: &mut String, goal_results: &[GoalResult]) -> fmt::Result {
     if notes.is_empty() { Ok(()) } else { writeln!(out, "\n{}", notes.join("\n")) }
 }
 
-fn put_figures(out: &mut String, results: &Results) -> fmt::Result {
+fn evaluate_all(results: &Results) -> Vec<GoalResult> {
     let goals = GOALS
         .into_iter()
         .flat_map(|goal| (goal.row == Row::Fetch).then_some(FETCH).into_iter().chain([goal]));
-    let goal_results: Vec<GoalResult> = goals.map(|goal| goal.evaluate_as_published(results)).collect();
-    put_goals(out, &goal_results)?;
+    goals.map(|goal| goal.evaluate_as_published(results)).collect()
+}
+
+fn put_figures(out: &mut String, results: &Results, medium: Medium) -> fmt::Result {
+    put_comparisons(out, &evaluate_all(results), medium)?;
     put_conditions(out, results, &ROWS)
 }
 
-pub(super) fn put_goals(out: &mut String, goal_results: &[GoalResult]) -> fmt::Result {
+pub(super) fn put_comparisons(out: &mut String, goal_results: &[GoalResult], medium: Medium) -> fmt::Result {
+    let last = if medium == Medium::Page { cells!["Note"] } else { cells!["Goal", "Result"] };
     let mut table =
-        Table::begin(out, cells!["Workload", "Corelog", "Compared with", "Ratio", "Goal", "Result"]);
+        Table::begin(out, [cells!["Workload", "Corelog", "Compared with", "Ratio"], last].concat());
     let mut title = "";
     for result in goal_results {
         let (goal, [own, other]) = (result.goal, result.figures());
         let absence = result.mismatch.map_or("not measured".to_owned(), |why| format!("not compared: {why}"));
-        let mut verdict = match result.is_met() {
+        let verdict = match result.is_met().filter(|_| medium == Medium::Terminal) {
             Some(true) => "met",
             Some(false) if result.are_hosts()[0] => "**missed**, the host's",
             Some(false) => "**missed**",
             None if result.ratio().is_some() => "",
             None if result.is_skipped => "skipped",
             None => &absence,
-        }
-        .to_owned();
-        if result.is_met().is_some() && result.rounds < ROUNDS_MIN {
-            write!(verdict, " ({} of {ROUNDS_MIN} rounds)", result.rounds)?;
-        }
-        let bound = if matches!(goal.bound, Bound::AtLeast(_)) { "≥" } else { "≤" };
-        let limit = goal.limit().map_or(String::new(), |limit| format!("{bound} {}", goals::ratio(limit)));
+        };
+        let verdict = if result.ratio().is_some() && result.rounds < ROUNDS_MIN {
+            format!("{verdict} ({} of {ROUNDS_MIN} rounds)", result.rounds)
+        } else {
+            verdict.to_owned()
+        };
+        let last = if medium == Medium::Page {
+            cells![verdict.trim()]
+        } else {
+            cells![limit_of(goal), verdict.trim()]
+        };
         let is_repeated = std::mem::replace(&mut title, goal.title) == goal.title;
         let (title, own) = if is_repeated { ("", "") } else { (goal.title, own.as_str()) };
         let other = format!("{}{}{other}", goal.reference_name(), if other.is_empty() { "" } else { ": " });
-        table.push(cells![title, own, other, ratio_of(result), limit, verdict]);
+        table.push([cells![title, own, other, ratio_of(result)], last].concat());
     }
     put_footnotes(out, goal_results)
 }
@@ -223,10 +255,10 @@ pub(crate) fn fair_pair(results: &Results, row: Row, quantity: &str) -> Option<P
 fn put_rounds(out: &mut String, results: &Results) -> fmt::Result {
     writeln!(
         out,
-        "# Headline figures\n\n[The method](../README.md#method). The goals compare medians, of the take that is best for Kafka.\n"
+        "# Headline figures\n\n[The method](../README.md#method). The table compares medians, of the take that is best for Kafka.\n"
     )?;
     writeln!(out, "![How many times better than Kafka Corelog is in each workload](headline.svg)\n")?;
-    put_figures(out, results)?;
+    put_figures(out, results, Medium::Page)?;
     for row in ROWS {
         if results.row(row).is_null() {
             continue;
@@ -235,6 +267,17 @@ fn put_rounds(out: &mut String, results: &Results) -> fmt::Result {
         if let Some(tuning) = results.row(row)["baseline"]["tuning"].as_array().filter(|it| !it.is_empty()) {
             let settings: Vec<_> = tuning.iter().filter_map(Value::as_str).map(quoted).collect();
             writeln!(out, "Both brokers have {}.\n", settings.join(", "))?;
+        }
+        for goal in GOALS.into_iter().filter(|goal| goal.row == row) {
+            let result = goal.evaluate_as_published(results);
+            if let (Reference::KafkaIn(other), Some(_)) = (goal.reference, result.pair()) {
+                let [own, kafka] = result.figures();
+                writeln!(
+                    out,
+                    "The median `{}` is {own}. On the same file system Kafka had {kafka}, in the rounds of [`{other}`](#{other}).\n",
+                    goal.quantity
+                )?;
+            }
         }
         for (index, take) in results.takes_of(row).iter().enumerate() {
             if index > 0 {
@@ -318,6 +361,40 @@ mod tests {
     }
 
     #[test]
+    fn saved_goals_are_in_the_json_and_not_on_the_page() {
+        let dir = std::env::temp_dir().join(format!("headline-goals-{}", std::process::id()));
+        let file = dir.join("headline.json");
+        results().write(&file).unwrap();
+        save(&results(), &file).unwrap();
+        let [json, page] = ["json", "md"].map(|it| fs::read_to_string(file.with_extension(it)).unwrap());
+        fs::remove_dir_all(dir).unwrap();
+        let json: Value = serde_json::from_str(&json).unwrap();
+        let missed = json!({
+            "row": "cold", "figure": "`read_mb_per_s` / Kafka", "measured": "0.5", "goal": "≥ 1.3", "met": "no"
+        });
+        assert!(json["goals"].as_array().unwrap().contains(&missed), "{json}");
+        assert_eq!(json["rows"], results().0["rows"]);
+        assert!(page.contains("| 500 MB/s | Kafka: 1,000 MB/s | 0.5 | (1 of 3 rounds) |"), "{page}");
+        assert!(page.contains("| Kafka |  | not compared: Kafka ran on another file system |"), "{page}");
+        assert!(["Goal", "missed", "| met", "≥", "≤"].iter().all(|word| !page.contains(word)), "{page}");
+    }
+
+    #[test]
+    fn disturbed_kafka_is_shown_if_it_beats_corelog_or_the_other_kafka() {
+        for [disturbed, calm] in [[KAFKA_ZGC, "kafka"], ["kafka", KAFKA_ZGC]] {
+            for (own, tail, expected) in [(28.0, 3.0, 3.0), (1.0, 3.0, 3.0), (1.0, 50.0, 38.0)] {
+                let mut results = Results::default();
+                results.add(Row::Paced, "corelog.p99_ms", own);
+                results.add_round(Row::Paced, calm, &[("p99_ms", 38.0)]);
+                results.add_round(Row::Paced, disturbed, &[("p99_ms", tail), ("probe_p99_ms", tail / 2.0)]);
+                results.row_mut(Row::Paced)["state"] = json!("done");
+                results.row_mut(Row::Paced)[ZGC_IN_DATA_FOLDER] = json!(true);
+                assert_eq!(pair(&results, Row::Paced, "p99_ms"), Some([own, expected]), "{disturbed}");
+            }
+        }
+    }
+
+    #[test]
     fn plot_has_a_bar_for_each_ratio_also_where_kafka_is_ahead() {
         let svg = text(|out| plot::put_svg(out, &against_kafka(&results())));
         assert_eq!(svg.matches("height=\"16\"").count(), 3, "{svg}");
@@ -373,6 +450,8 @@ mod tests {
         results.add(Row::Xfs, "corelog.p99_ms", 0.7);
         let text = figures(&results);
         assert!(text.contains("on XFS: p99 | 0.7 ms | Kafka: 36 ms with ZGC |"), "{text}");
+        let page = super::text(|out| put_rounds(out, &results));
+        assert!(page.contains("Kafka had 36 ms with ZGC, in the rounds of [`steady`](#steady)."), "{page}");
     }
 
     #[test]

@@ -5,11 +5,11 @@ use std::path::Path;
 use std::{fs, io};
 
 use super::ROWS;
-use crate::measurements::headline::goals::KEYED_GOALS;
+use crate::measurements::headline::goals::{GoalResult, KEYED_GOALS};
 use crate::measurements::headline::{Row, pages};
 use crate::measurements::pairing::BACKLOG_MS;
 use crate::rig::pauses;
-use crate::rig::report::HELD_PERCENT_MIN;
+use crate::rig::report::{HELD_PERCENT_MIN, Medium};
 use crate::rig::results::{Results, number};
 use crate::rig::servers::KAFKA_ZGC;
 use crate::rig::table::{Table, cells, text};
@@ -18,21 +18,31 @@ const SIDES: [&str; 7] = ["corelog", "corelog.few", "baseline", "baseline.few", 
 const SATURATED_PERCENT: f64 = 90.0;
 const FOREIGN_PERCENT_MAX: f64 = 10.0;
 
-/// Writes the JSON `file`, and the tables beside it.
+/// Writes the JSON `file` with the goals, and the page beside it.
 pub fn save(results: &Results, file: &Path) -> io::Result<()> {
     results.write(file)?;
-    fs::write(file.with_extension("md"), markdown(results))
+    pages::save_goals(&evaluate_all(results), file)?;
+    fs::write(file.with_extension("md"), render(results, Medium::Page))
 }
 
+/// The tables with the goals, for the terminal.
 #[must_use]
 pub fn markdown(results: &Results) -> String {
+    render(results, Medium::Terminal)
+}
+
+fn evaluate_all(results: &Results) -> Vec<GoalResult> {
+    let goals = KEYED_GOALS.into_iter().filter(|goal| !results.row(goal.row).is_null());
+    goals.map(|goal| goal.evaluate_as_published(results)).collect()
+}
+
+fn render(results: &Results, medium: Medium) -> String {
     text(|out| {
         writeln!(out, "# Keyed records through real clients\n")?;
-        let goals = KEYED_GOALS.into_iter().filter(|goal| !results.row(goal.row).is_null());
-        pages::put_goals(out, &goals.map(|goal| goal.evaluate_as_published(results)).collect::<Vec<_>>())?;
+        pages::put_comparisons(out, &evaluate_all(results), medium)?;
         writeln!(
             out,
-            "\nThe goals have the take that is best for Kafka. Below are the medians of each take. `few` is the side with 1 shard or 12 partitions.\n"
+            "\nThat table has the take that is best for Kafka. Below are the medians of each take. `few` is the side with 1 shard or 12 partitions.\n"
         )?;
         let header = cells![
             "Row",
@@ -123,7 +133,7 @@ mod tests {
         }
         let text = markdown(&results);
         for expected in [
-            "| 8 ms | Kafka: 160 ms | 1/20 ‡ |  |  |",
+            "| 8 ms | Kafka: 160 ms | 1/20 ‡ |  | (1 of 3 rounds) |",
             "| 8 (0.5 of the baseline) |  | clients: sent late |",
             "| keyed | baseline |  |  | 16 |  |  |",
             "| 160 |  | machine: all CPUs busy |",
