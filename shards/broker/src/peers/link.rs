@@ -53,6 +53,8 @@ pub struct Limits {
     /// How long a request may wait in the queue. The same timeout then applies to its response, from when the
     /// previous one has arrived.
     pub request_ms: i64,
+    /// The shortest timeout for the response to a BrokerHeartbeat, which finds a hung connection (KAFKA-19294).
+    pub heartbeat_ms_min: i64,
     /// The connection setup timeout. It doubles with every consecutive failure (KIP-601).
     pub setup_ms: i64,
     pub setup_ms_max: i64,
@@ -100,6 +102,8 @@ pub struct Link {
     /// The responses to these come before that to a SASL request.
     in_flight: VecDeque<(Sent, Call)>,
     response_deadline: Mono,
+    /// How long the last heartbeat took, or was given. The next gets twice that, so a slow controller is heard.
+    heartbeat_ms: i64,
     correlation_id: i32,
     /// The failures since the last response.
     failures_count: u32,
@@ -122,6 +126,7 @@ impl Link {
             queue: VecDeque::new(),
             in_flight: VecDeque::new(),
             response_deadline: Mono::NEVER,
+            heartbeat_ms: 0,
             correlation_id: 0,
             failures_count: 0,
             is_rejected: false,
@@ -228,6 +233,9 @@ impl Link {
             let (_, call) = self.in_flight.pop_front().expect("it was found above");
             self.response_deadline =
                 if self.in_flight.is_empty() { Mono::NEVER } else { now.after_ms(self.limits.request_ms) };
+            if call.request.key == ApiKey::BrokerHeartbeat.code() {
+                self.heartbeat_ms = now.since(call.queued_at).as_millis() as i64;
+            }
             (self.failures_count, self.is_rejected) = (0, false);
             return self.complete(now, node, call, result, effects);
         }
@@ -360,7 +368,12 @@ impl Link {
         match wire::put_request(out, &self.versions, self.correlation_id, &self.client_id, &call.request) {
             Some(sent) => {
                 effects.send_since(conn, from);
-                self.response_deadline = self.response_deadline.min(now.after_ms(self.limits.request_ms));
+                let mut timeout_ms = self.limits.request_ms;
+                if call.request.key == ApiKey::BrokerHeartbeat.code() {
+                    timeout_ms = timeout_ms.min(self.limits.heartbeat_ms_min.max(2 * self.heartbeat_ms));
+                    self.heartbeat_ms = timeout_ms;
+                }
+                self.response_deadline = self.response_deadline.min(now.after_ms(timeout_ms));
                 self.in_flight.push_back((sent, call));
             }
             None => {

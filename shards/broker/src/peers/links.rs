@@ -25,6 +25,8 @@ use crate::node::Node;
 
 /// The most links per core. Any client of the controller listener can supply addresses.
 const LINKS_COUNT_MAX: usize = 4096;
+/// With `corelog.failover=fast`, a host may pause for this long, and a retry still comes within the session.
+const HEARTBEAT_TIMEOUT_MS_MIN: i64 = 500;
 
 /// The size limit for Vote and other small Raft responses.
 const SMALL_SIZE_MAX: usize = 16 << 10;
@@ -325,6 +327,7 @@ fn limits(node: &Node, remote: Remote, api: ApiKey) -> Limits {
         is_pipelined: matches!((remote, api), (Remote::Broker(..) | Remote::Bulk(..), ApiKey::Fetch)),
         frame_size_max,
         request_ms,
+        heartbeat_ms_min: i64::from(fixed.broker_heartbeat_interval_ms).max(HEARTBEAT_TIMEOUT_MS_MIN),
         setup_ms: fixed.socket_connection_setup_timeout_ms,
         setup_ms_max: fixed.socket_connection_setup_timeout_max_ms.min(request_ms),
     }

@@ -27,6 +27,7 @@ mod replaced;
 mod share;
 mod shrink;
 mod simulation;
+mod sites;
 mod slices;
 mod tiered;
 mod wires;

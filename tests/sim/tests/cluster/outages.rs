@@ -50,11 +50,11 @@ impl Simulation {
         self.on(|cluster| cluster.fault(Fault { at_ms: 0, for_ms, target: Target::Node(number), kind }));
     }
 
-    fn controller(&self) -> usize {
+    pub fn controller(&self) -> usize {
         self.on(|cluster| cluster.audit.controller()).expect("one is elected")
     }
 
-    fn is_fenced(&self, number: usize) -> bool {
+    pub fn is_fenced(&self, number: usize) -> bool {
         self.on(|cluster| {
             cluster.audit.image.brokers.get(&BrokerId(number as i32)).is_some_and(|it| it.fenced)
         })

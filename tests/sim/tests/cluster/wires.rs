@@ -70,6 +70,8 @@ pub struct Wires {
     pub obstacles: Vec<(u64, Obstacle)>,
     /// New connections to brokers' listeners are refused, though the brokers run.
     pub are_proxies_down: bool,
+    /// The one-way delay of new connections to controllers, in nanoseconds.
+    pub controller_distance: u64,
     dialers: BTreeMap<usize, Dialer>,
     /// The target ports of connections between nodes.
     ports: Map<usize, u16>,
@@ -233,6 +235,13 @@ impl Cluster {
         }
     }
 
+    /// A machine's open connections to controllers.
+    pub fn connections_to_controllers(&self, from: usize) -> Vec<usize> {
+        let is_wanted =
+            |conn: &usize| self.ends_of(*conn)[0] == from && self.wires.ports[conn] == CONTROLLER_PORT;
+        self.wires.dialers.keys().copied().filter(is_wanted).collect()
+    }
+
     /// Sends a connection's SYN, and retransmits it every second.
     pub fn dial(&mut self, dial: Dial) {
         let Dial { run, core, token, to, port, until } = dial;
@@ -258,9 +267,11 @@ impl Cluster {
                 let listener = listener.expect("it has advertised the port") as u16;
                 let conn = self.net.open(&mut self.queue, DIALERS + from, node.run, other, listener);
                 self.wires.ports.insert(conn, port);
-                if port == BROKER_PORT {
-                    self.net.set_distance(conn, self.plan.distance_us * MS / 1_000);
-                }
+                let distance = match port {
+                    BROKER_PORT => self.plan.distance_us * MS / 1_000,
+                    _ => self.wires.controller_distance,
+                };
+                self.net.set_distance(conn, distance);
                 self.wires
                     .dialers
                     .insert(conn, Dialer { run, core, sent: BytesMut::new(), received: BytesMut::new() });
