@@ -11,6 +11,8 @@
 //!   too, since they may become active.
 //! - Every probed listener that was ever reached refuses.
 //! - The broker has no open connection on which it has sent a heartbeat or a metadata Fetch.
+//! - Another node, if there is one, was in contact between two such refusals. Otherwise they may come from this
+//!   node's own host, whose sidecar restarts. Other brokers are dialed, so that this takes one round trip.
 //! - After an election, it has had time to find the new controller.
 //!
 //! A container engine removes a dead container's address, often before the election ends, and from then on
@@ -45,6 +47,8 @@ const REFUSAL_AGE_MS_MAX: i64 = 5_000;
 const CONFIRMATION_MS: i64 = 200;
 /// A registration may name any number of listeners.
 const LISTENERS_COUNT_MAX: usize = 8;
+/// So many other brokers are dialed after a refusal.
+const WITNESSES_COUNT_MAX: usize = 3;
 
 #[derive(Default)]
 pub(super) struct Probes {
@@ -82,6 +86,8 @@ struct Probe {
     /// By [`Contact`]: the connection of the last such request, while it is open.
     contacts: [Option<ConnId>; 2],
     listeners: Vec<Listener>,
+    /// Set once its listeners have refused: whether another node has been in contact since.
+    is_witnessed: Option<bool>,
 }
 
 struct Listener {
@@ -128,6 +134,12 @@ impl Probe {
         }
     }
 
+    /// An earlier dial may hang, and its result would be stale.
+    fn suspect_anew(&mut self) {
+        self.listeners.iter_mut().filter(|it| it.was_reached).for_each(|it| it.dial = None);
+        self.suspect(Mono(0));
+    }
+
     fn has_exited(&self) -> bool {
         let mut reached = self.listeners.iter().filter(|listener| listener.was_reached).peekable();
         self.contacts == [None; 2] && reached.peek().is_some() && reached.all(|listener| listener.is_refusing)
@@ -149,12 +161,14 @@ impl Probes {
                 is_fenced: true,
                 contacts: [None; 2],
                 listeners: addresses.into_iter().map(Listener::new).collect(),
+                is_witnessed: None,
             });
             // A new probe counts as fenced here, so no refusal outlives its incarnation or address.
             if lost_leader.is_some() && !probe.is_fenced && !broker.fenced {
                 self.lost_leader = lost_leader;
             }
             probe.is_fenced = broker.fenced;
+            probe.is_witnessed.take_if(|_| broker.fenced);
             for listener in &mut probe.listeners {
                 if broker.fenced {
                     listener.end_series();
@@ -176,6 +190,19 @@ impl Probes {
     /// Called when a node has responded to a Raft request.
     pub(super) fn on_response(&mut self, id: BrokerId) {
         self.lost_leader.take_if(|(lost, _)| *lost == id);
+        self.on_reached(id);
+    }
+
+    /// This host reaches node `id`, so the next refusal of another broker counts.
+    fn on_reached(&mut self, id: BrokerId) {
+        for (other, probe) in &mut self.brokers {
+            if *other == id {
+                probe.is_witnessed = None;
+            } else if probe.is_witnessed == Some(false) {
+                probe.is_witnessed = Some(true);
+                probe.suspect_anew();
+            }
+        }
     }
 
     /// Called when a request to the quorum leader has failed. Failed retries start no further series.
@@ -219,12 +246,7 @@ impl Probes {
             _ => None,
         };
         for (id, probe) in &mut self.brokers {
-            let is_predecessor = Some(*id) == predecessor;
-            if is_predecessor {
-                // A dial from before the election may hang, and its result would be stale.
-                probe.listeners.iter_mut().filter(|it| it.was_reached).for_each(|it| it.dial = None);
-            }
-            probe.suspect(if is_predecessor { now } else { later });
+            if Some(*id) == predecessor { probe.suspect_anew() } else { probe.suspect(later) }
         }
     }
 
@@ -310,6 +332,7 @@ impl Quorum {
             listener.end_series();
         }
         let has_exited = probe.has_exited();
+        let is_witnessed = has_exited && *probe.is_witnessed.get_or_insert(false);
         if let Some((_, loss)) = self.probes.lost_leader.as_mut().filter(|(lost, _)| *lost == id) {
             match loss {
                 _ if result.is_ok() => *loss = Loss::Suspected,
@@ -318,9 +341,22 @@ impl Quorum {
                 _ => {}
             }
         }
-        if has_exited {
+        if result.is_ok() {
+            self.probes.on_reached(id);
+        } else if is_witnessed || (has_exited && !self.has_witness(id)) {
             self.maybe_fence(now, id, effects);
+        } else if has_exited {
+            let witnesses = self.probes.brokers.values_mut().filter(|it| it.contacts != [None; 2]);
+            let listeners = witnesses.take(WITNESSES_COUNT_MAX).flat_map(|it| &mut it.listeners);
+            listeners.filter(|it| it.was_reached).for_each(|it| it.next = now.mono);
         }
+    }
+
+    /// Whether there is a voter or an unfenced broker besides this node and `id`.
+    fn has_witness(&self, id: BrokerId) -> bool {
+        let voters = self.running.iter().flat_map(|it| it.raft.voters().list()).map(|voter| voter.key.id);
+        let brokers = self.probes.brokers.iter().filter(|(_, probe)| !probe.is_fenced).map(|(id, _)| *id);
+        voters.chain(brokers).any(|other| other != id && other != self.identity.id)
     }
 
     fn maybe_fence(&mut self, now: Now, id: BrokerId, effects: &mut Effects) {

@@ -120,3 +120,32 @@ fn heartbeats_that_wait_for_a_slow_controller_still_unfence_a_broker() {
         assert!(simulation.is_ready(3) && !simulation.is_fenced(3), "{props:?}");
     }
 }
+
+/// The sidecar returns between two dials of a series, or after the last.
+#[test]
+fn a_controller_whose_sidecar_restarts_fences_no_other_broker() {
+    for layout in [(1, 4), (1, 3), (3, 6)] {
+        let mut simulation = site(layout, |_| &[]);
+        for down_ms in [20, 200, 1_500, 4_500] {
+            let active = simulation.controller();
+            simulation.on(|cluster| cluster.wires.without_sidecar = Some(active));
+            simulation.reset(active);
+            simulation.assert_none_is_fenced(down_ms);
+            simulation.on(|cluster| cluster.wires.without_sidecar = None);
+            simulation.assert_none_is_fenced(5_000);
+        }
+    }
+}
+
+/// The other nodes' next requests may be half a second away.
+#[test]
+fn a_killed_broker_is_fenced_without_waiting_for_a_request_of_another_node() {
+    let mut simulation = site((1, 4), |_| &[]);
+    for number in [3, 2, 1] {
+        simulation.on(|cluster| cluster.hosts[number].doom = Some((Crash::Process, 5_000)));
+        simulation.on(|cluster| cluster.crash(number));
+        simulation.pass(50);
+        assert!(simulation.is_fenced(number), "broker {number}");
+        simulation.pass(620);
+    }
+}

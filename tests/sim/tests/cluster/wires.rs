@@ -70,6 +70,8 @@ pub struct Wires {
     pub obstacles: Vec<(u64, Obstacle)>,
     /// New connections to brokers' listeners are refused, though the brokers run.
     pub are_proxies_down: bool,
+    /// This machine's sidecar is down, so connections from and to it are refused.
+    pub without_sidecar: Option<usize>,
     /// The one-way delay of new connections to controllers, in nanoseconds.
     pub controller_distance: u64,
     dialers: BTreeMap<usize, Dialer>,
@@ -257,6 +259,9 @@ impl Cluster {
             }
             _ if is_lost => Err(DialError::Unreachable),
             None => Err(DialError::Refused),
+            Some(_) if self.wires.without_sidecar.is_some_and(|it| it == from || it == to) => {
+                Err(DialError::Refused)
+            }
             Some(_) if self.hosts[to].is_stopping && port == BROKER_PORT => Err(DialError::Refused),
             Some(node) => {
                 let (kind, other) = match port {
