@@ -126,8 +126,8 @@ impl Window {
         }
     }
 
-    /// A pipelined fetch starts. Returns whether any has arrived since the last call: one that has only waited
-    /// in the queue does not show that the follower is alive.
+    /// A pipelined fetch starts. Returns whether any has arrived since the last call: one that has only
+    /// waited in the queue does not show that the follower is alive.
     pub fn on_pipelined_start(&mut self) -> bool {
         assert!(self.is_open(), "a fetch starts in a closed window");
         assert!(self.next_start() != Mono::NEVER, "a fetch starts in a full window");

@@ -53,7 +53,7 @@ pub struct Limits {
     /// How long a request may wait in the queue. The same timeout then applies to its response, from when the
     /// previous one has arrived.
     pub request_ms: i64,
-    /// The shortest timeout for the response to a BrokerHeartbeat, which finds a hung connection (KAFKA-19294).
+    /// The shortest timeout of a BrokerHeartbeat, which finds a hung connection (KAFKA-19294).
     pub heartbeat_ms_min: i64,
     /// The connection setup timeout. It doubles with every consecutive failure (KIP-601).
     pub setup_ms: i64,
@@ -102,7 +102,7 @@ pub struct Link {
     /// The responses to these come before that to a SASL request.
     in_flight: VecDeque<(Sent, Call)>,
     response_deadline: Mono,
-    /// How long the last heartbeat took, or was given. The next gets twice that, so a slow controller is heard.
+    /// How long the last heartbeat took, or was given. The next gets twice that, for a slow controller.
     heartbeat_ms: i64,
     correlation_id: i32,
     /// The failures since the last response.

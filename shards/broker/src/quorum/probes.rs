@@ -11,8 +11,8 @@
 //!   too, since they may become active.
 //! - Every probed listener that was ever reached refuses.
 //! - The broker has no open connection on which it has sent a heartbeat or a metadata Fetch.
-//! - Another node, if there is one, was in contact between two such refusals. Otherwise they may come from this
-//!   node's own host, whose sidecar restarts. Other brokers are dialed, so that this takes one round trip.
+//! - Another node, if there is one, was in contact between two such refusals. Otherwise they may come from
+//!   this node's own host, whose sidecar restarts. Other brokers are dialed, so that this takes one round trip.
 //! - After an election, it has had time to find the new controller.
 //!
 //! A container engine removes a dead container's address, often before the election ends, and from then on
@@ -135,7 +135,7 @@ impl Probe {
     }
 
     /// An earlier dial may hang, and its result would be stale.
-    fn suspect_anew(&mut self) {
+    fn redial(&mut self) {
         self.listeners.iter_mut().filter(|it| it.was_reached).for_each(|it| it.dial = None);
         self.suspect(Mono(0));
     }
@@ -200,7 +200,7 @@ impl Probes {
                 probe.is_witnessed = None;
             } else if probe.is_witnessed == Some(false) {
                 probe.is_witnessed = Some(true);
-                probe.suspect_anew();
+                probe.redial();
             }
         }
     }
@@ -246,7 +246,7 @@ impl Probes {
             _ => None,
         };
         for (id, probe) in &mut self.brokers {
-            if Some(*id) == predecessor { probe.suspect_anew() } else { probe.suspect(later) }
+            if Some(*id) == predecessor { probe.redial() } else { probe.suspect(later) }
         }
     }
 

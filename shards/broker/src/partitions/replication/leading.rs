@@ -153,9 +153,9 @@ impl Partition {
     }
 
     /// The most bytes to plan for a fetch. Beside a follower that pipelines, producers can write several
-    /// times `replica.fetch.max.bytes` in a round trip. So a replica gets more, or it would never catch up once
-    /// its window has closed. One that does not pipeline gets no more: it could not stay in the ISR, and Kafka
-    /// rejects a response that is larger than a segment.
+    /// times `replica.fetch.max.bytes` in a round trip. So a replica gets more, or it would never catch up
+    /// once its window has closed. One that does not pipeline gets no more: it could not stay in the ISR, and
+    /// Kafka rejects a response that is larger than a segment.
     #[inline]
     pub(in crate::partitions) fn size_max_for(&self, params: &FetchParams) -> i32 {
         match params.by {

@@ -26,7 +26,7 @@ use crate::turn::Turn;
 /// For this long after a pipeline, the size of a response says nothing about a partition's weight. It has the
 /// records of a whole round trip, where the next pipeline's responses will have a few.
 const UNWEIGHED_MS: i64 = 1_000;
-/// A move to the sibling ends the pipelines of both fetchers, so partitions move together, at most this often.
+/// A move to the sibling ends both pipelines, so partitions move together, at most this often.
 const MOVE_INTERVAL_MS: i64 = 10_000;
 
 #[derive(Default)]
