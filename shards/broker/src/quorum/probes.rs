@@ -12,7 +12,7 @@
 //! - Every probed listener that was ever reached refuses.
 //! - The broker has no open connection on which it has sent a heartbeat or a metadata Fetch.
 //! - Another node, if there is one, was in contact between two such refusals. Otherwise they may come from
-//!   this node's own host, whose sidecar restarts. Other brokers are dialed, so that this takes one round trip.
+//!   this node's own host, whose sidecar restarts. Other brokers are dialed, to learn that at once.
 //! - After an election, it has had time to find the new controller.
 //!
 //! A container engine removes a dead container's address, often before the election ends, and from then on
