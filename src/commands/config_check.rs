@@ -6,7 +6,7 @@
 
 use crate::args::{self, Exit, Reader};
 use crate::settings::verdict::Verdict;
-use crate::settings::{self, Settings, config_warnings, network};
+use crate::settings::{self, Settings, config_warnings, kafka_stores, network};
 use crate::{output, start};
 use std::fmt::Write as _;
 
@@ -78,7 +78,9 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
             let _ = writeln!(report, "  {location} {}{remark}", output::visible(&key));
         }
     };
-    let (notices, warnings) = (&settings.notices, config_warnings::find(settings));
+    let notices = &settings.notices;
+    let mut warnings = config_warnings::find(settings);
+    warnings.extend(kafka_stores::warnings(&settings.config));
     let Verdict { rejected, secured, .. } = settings.verdict();
     section("Rejected", rejected.iter().map(|one| row(&one.key, Some(one.why))).collect());
     section(
@@ -155,6 +157,38 @@ mod tests {
     fn a_repeated_key_is_still_listed_as_having_no_effect() {
         let (report, _) = check("num.io.threads=4\nnum.io.threads=16\n", &[]);
         assert!(report.contains("No effect in Corelog (ignored):\n  line 7: num.io.threads"), "{report}");
+    }
+
+    #[test]
+    fn config_check_warns_of_a_store_that_kafka_would_reject_and_still_exits_with_0() {
+        let data = concat!(env!("CARGO_MANIFEST_DIR"), "/protocol/security/tls/tests/data/");
+        let ca = std::fs::read_to_string(format!("{data}ca.crt")).unwrap().replace('\n', "\\n");
+        let inline = format!("ssl.truststore.certificates={ca}");
+        let tls = "listeners=A://:9092,B://:9094,CONTROLLER://:9093\ninter.broker.listener.name=A\n\
+                   advertised.listeners=A://localhost:9092,B://localhost:9094\n\
+                   listener.security.protocol.map=A:SSL,B:SSL,CONTROLLER:PLAINTEXT\n\
+                   ssl.keystore.location=@server.p12\nssl.keystore.password=secret\n";
+        for (lines, needs) in [
+            ("ssl.truststore.location=@ca.crt", Some("ssl.truststore.type=PEM")),
+            ("ssl.truststore.location=@ca.crt\nssl.truststore.type=pem", Some("ssl.truststore.type=PEM")),
+            (inline.as_str(), Some("ssl.truststore.type=PEM")),
+            (
+                "listener.name.b.ssl.truststore.location=@ca.crt",
+                Some("listener.name.b.ssl.truststore.type=PEM"),
+            ),
+            ("ssl.keystore.location=@server.pem", Some("ssl.keystore.type=PEM and no ssl.keystore.password")),
+            ("ssl.keystore.type=PEM", Some("ssl.keystore.type=PKCS12 or JKS")),
+            ("ssl.truststore.location=@ca.crt\nssl.truststore.type=PEM", None),
+            ("listener.name.b.ssl.truststore.location=@ca.crt\nssl.truststore.type=PEM", None),
+            ("listener.name.controller.ssl.truststore.location=@ca.crt", None),
+            ("ssl.truststore.location=@trust.jks", None),
+        ] {
+            let (report, code) = check(&format!("{tls}{lines}\n").replace('@', data), &[]);
+            let found =
+                report.lines().filter_map(|line| line.split_once("(Kafka would load this store only with "));
+            let found: Vec<_> = found.map(|(_, needs)| needs.trim_end_matches(')')).collect();
+            assert_eq!((found, code), (Vec::from_iter(needs), 0), "{lines}\n{report}");
+        }
     }
 
     #[test]

@@ -6,6 +6,7 @@
 pub mod config_warnings;
 pub mod environment;
 pub mod hint;
+pub mod kafka_stores;
 pub mod network;
 mod own_keys;
 pub mod sasl;

@@ -75,6 +75,7 @@ mod report;
 mod results;
 mod rounds;
 mod secured;
+mod secured_manual;
 mod share_streams;
 mod smoke;
 mod suites;

@@ -3,11 +3,11 @@
 //!
 //! The quorum uses mutual TLS, brokers and clients use SASL_SSL with SCRAM, and the authorizer is on. Each
 //! node leads one partition and follows the other, so `acks=all` needs TLS and SASL to work in both
-//! directions. A PLAINTEXT listener serves the set-up.
+//! directions. A PLAINTEXT listener serves the set-up. The part then checks the manual's example files.
 
-use crate::here;
 use crate::host::{KAFKA_VERSION, kafka_tool, start_kafka};
 use crate::report::Report;
+use crate::{here, secured_manual};
 use it::cluster::{BOTH, Cluster, Voters, corelog, eventually};
 use it::node::Node;
 use std::io::Write;
@@ -23,6 +23,8 @@ pub fn run() -> u32 {
     cluster[2].start();
     start_kafka(KAFKA_VERSION, &mut cluster[1], |_| {});
     check_clients(&mut report, &cluster);
+    drop(cluster);
+    secured_manual::check(&mut report);
     report.close()
 }
 
@@ -124,7 +126,7 @@ fn check_clients(report: &mut Report, cluster: &Cluster) {
     });
 }
 
-fn output(command: &mut Command) -> Result<String, String> {
+pub fn output(command: &mut Command) -> Result<String, String> {
     let done = command.output().map_err(|error| error.to_string())?;
     let stdout = String::from_utf8_lossy(&done.stdout).into_owned();
     if done.status.success() { Ok(stdout) } else { Err(stdout + &String::from_utf8_lossy(&done.stderr)) }
