@@ -204,6 +204,19 @@ pub fn write_checkpoint<'a>(
     if needs_copy { log_start::write_copy(disk, dir, &text) } else { Ok(()) }
 }
 
+/// Whether [`write_checkpoint`] would change nothing. A file that cannot be read counts as changed.
+pub fn has_checkpoint<'a>(
+    disk: &dyn Disk,
+    dir: &Path,
+    file: Checkpoint,
+    offsets: impl ExactSizeIterator<Item = (&'a str, PartitionIndex, Offset)>,
+) -> bool {
+    let copy = (file == Checkpoint::LogStart && offsets.len() > 0).then(|| log_start::copy_path(dir));
+    let text = checkpoint::encode_offsets(offsets);
+    let mut paths = std::iter::once(dir.join(file.file_name())).chain(copy);
+    paths.all(|path| disk.read_all(&path, text.len() as u64).is_ok_and(|old| old == text))
+}
+
 /// Writes the clean shutdown marker. Call it last, after closing every log and writing every checkpoint.
 pub fn write_clean_shutdown(disk: &dyn Disk, dir: &Path, broker_epoch: i64) -> io::Result<()> {
     let file = disk.open(&dir.join(names::CLEAN_SHUTDOWN), OpenMode::Truncate)?;

@@ -86,6 +86,6 @@ fn read_epochs(disk: &dyn Disk, dir: &Path) -> io::Result<Option<Epochs>> {
     }
 }
 
-fn copy_path(dir: &Path) -> PathBuf {
+pub(super) fn copy_path(dir: &Path) -> PathBuf {
     with_suffix(&dir.join(names::LOG_STARTS), ".tmp")
 }

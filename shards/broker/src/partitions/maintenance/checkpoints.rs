@@ -1,5 +1,5 @@
 //! The checkpoint files of the log dirs that a shard owns, which is shard *dir mod shards*. Entries are
-//! merged as they arrive, and files are rewritten in full.
+//! merged as they arrive, and a file that has changed is rewritten in full.
 //!
 //! A job writes a temporary file, syncs it, renames it and syncs the directory. The job owns the table
 //! meanwhile, so the shard pays only for changed entries, and new entries wait for the next write. The clean
@@ -132,7 +132,12 @@ impl CheckpointTable {
         let rows: Vec<_> = rows.collect();
         let write = || dir::write_checkpoint(disk, path, file, rows.iter().copied());
         if !is_awaited {
-            return write();
+            // Each sync commits the file system's journal, which appends may wait for.
+            return if dir::has_checkpoint(disk, path, file, rows.iter().copied()) {
+                Ok(())
+            } else {
+                write()
+            };
         }
         // DeleteRecords, topic deletion and truncation free disk space but first wait for these files, so the
         // write may use the log dir's reserved space.
