@@ -26,7 +26,7 @@ use storage::jobs::boot::BootNote;
 use storage::jobs::dir::LockedDir;
 
 use crate::cpus::{Layout, SHARDS_DEFAULT_MAX, Usable};
-use crate::files::disk::RealDisk;
+use crate::files::disk::{METADATA_DIR, RealDisk};
 use crate::files::volume::Volume;
 use crate::net::stores::{HttpsListener, Resolve, Stores};
 use crate::net::{limits, listeners};
@@ -209,6 +209,7 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     }
     let mut setup = setup(&parts, Arc::clone(&disk));
     setup.devices = devices;
+    setup.gates = real_disk.gates();
     let tls = Stores::start(&parts.config, &parts.https, parts.resolve, &parts.notify);
     let tls = Arc::new(tls.map_err(AssembleError::Tls)?);
     setup.tls = Arc::clone(&tls);
@@ -237,7 +238,7 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     let identity = identity::read(origin, &*disk, &mut log_line);
     let mut identity = identity.map_err(AssembleError::Dirs)?;
     identity.shared.retention_hold = parts.retention_hold;
-    identity.dirs.iter().for_each(|dir| real_disk.watch(&dir.path, &dir.activity));
+    identity.dirs.iter().for_each(|dir| real_disk.watch(&dir.path, &dir.activity, &dir.budget));
     let log_dirs = identity.dirs.iter().map(|dir| LogDirSetup {
         device: (!dir.is_lost()).then(|| disk.device_of(&dir.path)),
         activity: Arc::clone(&dir.activity),
@@ -269,8 +270,6 @@ fn default_shards_line(usable: &Usable, named: Option<&[usize]>, shards: u16) ->
     ];
     LogLine::new(Level::Info, "chose the number of shards; corelog.shards overrides it", fields)
 }
-
-pub(crate) const METADATA_DIR: &str = "__cluster_metadata-0";
 
 /// The directory of the metadata log.
 fn metadata_log(config: &StaticConfig) -> PathBuf {

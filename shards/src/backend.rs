@@ -30,6 +30,7 @@ use storage::{Disk, FileRef};
 use crate::buffers::Buffer;
 use crate::files::direct::DirectRead;
 use crate::files::disk;
+use crate::files::gate::Permit;
 use crate::files::volume::{Access, LockUse};
 use crate::sys;
 pub use bell::Bell;
@@ -80,6 +81,8 @@ pub struct FileTask {
     pub fd: i32,
     pub op: FileOp,
     pub began: Mono,
+    /// Of a read that has passed a gate.
+    pub permit: Option<Permit>,
     _lock_use: Option<LockUse>,
     _in_flight: Option<InFlight>,
 }
@@ -108,7 +111,12 @@ impl FileTask {
             fd,
             op,
             began: crate::clock::mono(),
+            permit: None,
         }
+    }
+
+    pub fn with_permit(self, permit: Option<Permit>) -> Self {
+        Self { permit, ..self }
     }
 }
 

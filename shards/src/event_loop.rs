@@ -431,7 +431,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         if self.has_work() {
             return Wait::No;
         }
-        let mut until = self.sockets.deadline(self.now.mono);
+        let mut until = self.sockets.deadline(self.now.mono).min(self.files.deadline());
         match self.lifecycle {
             Lifecycle::Running => until = until.min(self.machine.deadline()),
             Lifecycle::Closing { flush_until, drain_until } => {
@@ -443,7 +443,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             return Wait::No;
         }
         self.backend.bell().begin_sleep();
-        if self.channels.has_work() || self.inbox.any() {
+        if self.channels.has_work() || self.inbox.any() || self.files.has_admitted() {
             return Wait::No;
         }
         self.machine.on_turn(Mono::NEVER);
@@ -466,7 +466,10 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         let began = self.backend.mono();
         let (end, mut now, mut is_found) = (began.after(self.spin.limit).min(until), began, false);
         while now < end {
-            is_found = self.channels.has_work() || self.inbox.any() || self.backend.peek();
+            is_found = self.channels.has_work()
+                || self.inbox.any()
+                || self.files.has_admitted()
+                || self.backend.peek();
             if is_found {
                 break;
             }

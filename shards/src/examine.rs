@@ -17,7 +17,8 @@ use protocol::{Mono, Now, Timestamp};
 use storage::Disk;
 use storage::jobs::dir::LockedDir;
 
-use crate::assemble::{AssembleError, METADATA_DIR, reject_tiered};
+use crate::assemble::{AssembleError, reject_tiered};
+use crate::files::disk::METADATA_DIR;
 use crate::sys;
 
 pub struct Examined {

@@ -1,7 +1,7 @@
 //! Performs the file effects of one core. Appends are written inline if that is quick (`appends.rs`);
 //! operations that could block go to the backend.
 //!
-//! Files are opened (`opens.rs`), written back (`pacing.rs`) and closed (`background.rs`) on other threads.
+//! Files are opened (`opens.rs`), written back (`gate.rs`) and closed (`closer.rs`) on other threads.
 //!
 //! Invariants:
 //! - appends to one file are written in submission order;
@@ -9,16 +9,17 @@
 //! - every effect with a token ends in exactly one event.
 
 pub mod appends;
-pub mod background;
+pub mod closer;
 pub mod direct;
 pub mod disk;
+pub mod gate;
 mod opens;
-mod pacing;
 pub mod reads;
 pub mod stalls;
 pub mod timing;
 mod uncached;
 pub mod volume;
+mod write_back;
 
 use std::io;
 use std::sync::Arc;
@@ -35,7 +36,6 @@ use storage::{Disk, FileRef};
 use crate::backend::{Backend, FileOp, FileTask};
 use crate::net::output::FileLoad;
 use appends::{Append, Appends, Io, Offload};
-use background::Background;
 use opens::{Opens, Pending};
 use reads::{Read, Reads};
 use stalls::StallThresholds;
@@ -54,15 +54,10 @@ pub struct Files {
 }
 
 impl Files {
-    pub fn new(
-        disk: Arc<dyn Disk>,
-        background: Arc<Background>,
-        thresholds: StallThresholds,
-        log: Box<dyn Fn(LogLine)>,
-    ) -> Self {
+    pub fn new(disk: Arc<dyn Disk>, thresholds: StallThresholds, log: Box<dyn Fn(LogLine)>) -> Self {
         Self {
             disk,
-            appends: Appends::new(background, thresholds),
+            appends: Appends::new(thresholds),
             allocations: Vec::new(),
             opens: Opens::default(),
             reads: Reads::default(),
@@ -92,7 +87,9 @@ impl Files {
     /// Queues an append for [`Files::write_out`]. A worker writes it if `is_bulk`.
     pub fn append(&mut self, token: Token, file: FileRef, position: u64, buffers: Vec<Bytes>, is_bulk: bool) {
         let queue = self.opens.queue_of(&file);
-        let append = Append::new(token, file, position, buffers, is_bulk);
+        let is_reopened =
+            position > 0 && queue.as_ref().is_some_and(|queue| !queue.iter().any(Pending::is_append));
+        let append = Append::new(token, file, position, buffers, is_bulk || is_reopened);
         match queue {
             Some(queue) => queue.push(Pending::Append(append)),
             None => self.appends.push(append),
@@ -156,9 +153,10 @@ impl Files {
         }
     }
 
-    /// Queues a read for [`Files::start_reads`].
-    pub fn read(&mut self, token: Token, file: FileRef, position: u64, len: u32) {
-        self.queue_read(Read { token, conn: None, file, position, len: len as usize });
+    /// Queues a read for [`Files::start_reads`]. It may have to pass the gate if `is_bulk`.
+    pub fn read(&mut self, token: Token, file: FileRef, position: u64, len: u32, is_bulk: bool) {
+        let len = len as usize;
+        self.queue_read(Read { token, conn: None, file, position, len, is_bulk, permit: None });
     }
 
     fn queue_read(&mut self, read: Read) {
@@ -176,7 +174,8 @@ impl Files {
 
     /// Queues a read that replaces a `sendfile`. [`Files::take_loaded`] returns the result.
     pub fn load(&mut self, FileLoad { conn, file, position, len }: FileLoad) {
-        self.queue_read(Read { token: Token::NONE, conn: Some(conn), file, position, len });
+        let conn = Some(conn);
+        self.queue_read(Read { token: Token::NONE, conn, file, position, len, is_bulk: false, permit: None });
     }
 
     /// The results of [`Files::load`].
@@ -193,6 +192,16 @@ impl Files {
     /// Whether the next turn has slices to write, reads to start or results to deliver.
     pub fn has_work(&self) -> bool {
         self.appends.has_work() || self.reads.has_work()
+    }
+
+    /// Whether a gate has admitted a read. It then rings the core's bell.
+    pub fn has_admitted(&self) -> bool {
+        self.reads.has_admitted()
+    }
+
+    /// When [`Files::expire`] must be called at the latest.
+    pub fn deadline(&self) -> Mono {
+        self.reads.deadline()
     }
 
     /// The memory held by read buffers.
@@ -228,8 +237,11 @@ impl Files {
                 self.appends.on_worker_write(task, outcome.map_err(failure), io);
             }
             FileOp::Sync => match outcome {
-                Ok(_) => events.push(Event::Synced { token: task.token, result: Ok(()) }),
-                Err(errno) => {
+                Ok(_) if !disk::has_failed_write_back(&task.file) => {
+                    events.push(Event::Synced { token: task.token, result: Ok(()) })
+                }
+                failed => {
+                    let errno = failed.err().unwrap_or(libc::EIO);
                     backend.start(FileTask::new(
                         task.token,
                         task.file,

@@ -23,6 +23,7 @@ use protocol::compress::Scratch;
 use storage::Disk;
 
 use crate::cpus::ThreadCpus;
+use crate::files::disk;
 use crate::inbox::{Command, Inbox};
 use crate::setup::LogDirSetup;
 use crate::sys;
@@ -223,6 +224,7 @@ fn work(tasks: Tasks<QueuedJob>, nice: i32, disk: &dyn Disk) {
     if nice == LONG_NICE {
         // Niceness alone lets a deletion finish its time slice while a woken thread waits.
         sys::thread::run_in_short_slices();
+        disk::gate_this_thread();
     }
     if nice > 0 {
         sys::thread::set_low_priority(nice);

@@ -31,7 +31,7 @@ use crate::cpus::ThreadCpus;
 use crate::event_loop::{Loop, Parts};
 use crate::files::Files;
 use crate::files::appends::Offload;
-use crate::files::background::Background;
+use crate::files::closer::Closer;
 use crate::inbox::Inbox;
 use crate::jobs::{self, Jobs};
 use crate::net::acceptor::{Controls, RejectedConnections};
@@ -166,7 +166,7 @@ struct Shared<F> {
     shard_pools: Arc<FilePools>,
     quorum_pools: Arc<FilePools>,
     on_task_limit: Arc<dyn Fn() + Send + Sync>,
-    background: Arc<Background>,
+    closer: Arc<Closer>,
     node_pools: Arc<jobs::NodePools>,
     quorum: Option<CoreId>,
     /// There is a CPU for each shard, and one more.
@@ -215,7 +215,11 @@ where
     };
     let shard_pools = FilePools::new(&setup.devices, shard_threads).map_err(StartError::Thread)?;
     let quorum_pools = FilePools::new(&[], quorum_threads).map_err(StartError::Thread)?;
-    let background = Background::start(&setup.devices).map_err(StartError::Thread)?;
+    let closer = Closer::start(&setup.devices).map_err(StartError::Thread)?;
+    for gate in &setup.gates {
+        let notify = setup.notify.clone();
+        gate.spawn(&closer, move |line| notify(CoreId(0), line.into())).map_err(StartError::Thread)?;
+    }
     let node_pools = jobs::NodePools::start(
         &setup.disk,
         plan.cpus.clone(),
@@ -247,7 +251,7 @@ where
         shard_pools,
         quorum_pools,
         on_task_limit: task_limit_warning(setup.notify.clone()),
-        background,
+        closer,
         node_pools,
         quorum: setup.quorum.then_some(CoreId(setup.shards)),
         has_spare_cpu,
@@ -419,7 +423,7 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
         let (core, setup) = (inputs.core, &self.plan.setup);
         channels.connect(&self.wiring);
         sys::thread::run_as_soon_as_awake();
-        self.background.close_for_this_thread();
+        self.closer.close_for_this_thread();
         dialer::run_attempts_of_this_thread_on(&self.plan.cpus.handshakes);
         let machine = (self.plan.machine)(CoreContext {
             core,
@@ -434,7 +438,7 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
         let spin = if spins { setup.tuning.spin } else { Duration::ZERO };
         let notify = setup.notify.clone();
         let log = Box::new(move |line: LogLine| notify(core, line.into()));
-        let mut files = Files::new(setup.disk.clone(), self.background.clone(), setup.tuning.slowness, log);
+        let mut files = Files::new(setup.disk.clone(), setup.tuning.slowness, log);
         // The quorum's core sends the heartbeats and runs the watchdog, so no disk may block it.
         files.set_offload(if Some(core) == self.quorum { Offload::All } else { setup.offload() });
         files.set_inline_write(machine.inline_write());

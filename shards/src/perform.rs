@@ -95,9 +95,9 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.files.write_out(&mut self.backend, &mut self.events);
                 self.files.sync(token, file, &mut self.backend, &mut self.events);
             }
-            Effect::Read { token, file, position, len } => {
+            Effect::Read { token, file, position, len, is_bulk } => {
                 // The read sees earlier appends, since reads start at the end of the turn.
-                self.files.read(token, file, position, len);
+                self.files.read(token, file, position, len, is_bulk);
             }
             Effect::CheckCache { token, ranges } => {
                 let cached =

@@ -11,6 +11,7 @@ use broker::node::disk_budget::Background;
 use metadata::config::static_config::StaticConfig;
 use objects::{Config, Host, Store};
 
+use crate::files::disk;
 use crate::setup::Setup;
 use crate::{clock, sys};
 
@@ -38,6 +39,7 @@ pub fn start(
         cpus_count: sys::thread::cpu_count().min(if cpus.is_empty() { usize::MAX } else { cpus.len() }),
         on_thread_start: Arc::new(move || {
             sys::thread::run_in_background();
+            disk::gate_this_thread();
             sys::thread::set_affinity(&cpus);
         }),
     };

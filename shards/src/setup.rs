@@ -14,6 +14,7 @@ use crate::backend::ring::{RingSize, RingUnavailable};
 use crate::cpus::{self, Layout, ThreadCpus};
 use crate::files::appends::Offload;
 use crate::files::disk::distinct_devices;
+use crate::files::gate::Gate;
 use crate::files::stalls::StallThresholds;
 use crate::net::connection_quotas::ConnectionLimits;
 use crate::net::stores::Stores;
@@ -127,6 +128,8 @@ pub struct Setup {
     pub remote_store: Option<Arc<objects::Store>>,
     /// The devices of the log dirs, each of which gets its own file threads.
     pub devices: Vec<u64>,
+    /// Those of the files that `disk` opens.
+    pub gates: Vec<Arc<Gate>>,
     /// By their index in `log.dirs`.
     pub log_dirs: Vec<LogDirSetup>,
     /// Receives log messages and lifecycle events. It runs on the cores, so it must be quick.
@@ -194,6 +197,7 @@ impl Setup {
             disk,
             remote_store: None,
             devices: Vec::new(),
+            gates: Vec::new(),
             log_dirs: Vec::new(),
             notify,
             tuning: Tuning::default(),

@@ -1,4 +1,4 @@
-//! Threads that take tasks from one FIFO queue: the base of the job queues, the file threads and write-back.
+//! Threads that take tasks from one FIFO queue: the base of the job queues, the file threads and closes.
 //!
 //! Adding a task takes no lock. With one, a shard or a worker that is preempted while it holds it would block
 //! the other shards. A standard library channel wakes its receiver with a lock held.

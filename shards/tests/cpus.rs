@@ -76,7 +76,7 @@ fn only_shards_and_the_quorum_run_on_their_cpus_if_one_is_free() {
             (setup.pinned, setup.quorum_cpus) = (vec![taken], vec![taken]);
             setup.others = vec![taken, free];
         });
-        let others = "acceptor compute-0 compute-1 files-0 files-1 file-0 jobs-long jobs-failover write-back";
+        let others = "acceptor compute-0 compute-1 files-0 files-1 file-0 jobs-long jobs-failover close";
         let expected =
             others.split(' ').map(|name| (name, free)).chain([("shard-0", taken), ("quorum", taken)]);
         for (name, cpu) in expected {
@@ -113,7 +113,7 @@ fn thread_affinity_matches_the_cpu_layout() {
             let threads = threads();
             let mut all = vec![one, other];
             all.dedup();
-            let unpinned = ["jobs-long", "jobs-failover", "write-back", "compute-0", "compute-1"];
+            let unpinned = ["jobs-long", "jobs-failover", "close", "compute-0", "compute-1"];
             unpinned.iter().all(|name| threads.contains(&((*name).to_owned(), all.clone())))
                 && expected.iter().all(|(name, cpu)| threads.contains(&((*name).to_owned(), vec![*cpu])))
         });

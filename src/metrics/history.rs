@@ -166,7 +166,7 @@ mod tests {
             rejected: Default::default(),
             failed_dirs: Vec::new(),
             cordoned_dirs: Vec::new(),
-            background_budgets: Vec::new(),
+            device_loads: Vec::new(),
             image: Arc::clone(&image),
             shard: None,
             quorum: None,

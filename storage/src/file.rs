@@ -25,6 +25,9 @@ pub trait File: Send + Sync {
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<()>;
     /// Writes as many bytes as one system call accepts.
     fn write_vectored_at(&self, bytes: &[IoSlice<'_>], position: u64) -> io::Result<usize>;
+    /// Called before a sync that no client waits for. Returns when the dirty pages have been handed to the
+    /// disk in small pieces, or sooner. It makes nothing durable.
+    fn wait_for_write_back(&self) {}
     /// Makes the data, and as much of the metadata as reading it back needs, durable.
     fn sync_data(&self) -> io::Result<()>;
     /// Makes data and metadata durable.

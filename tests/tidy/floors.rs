@@ -30,7 +30,7 @@ const SHARDS_FLOORS: &[&str] = &[
     "notice reports",
     "net::connection_quotas net::rates",
     "backend mailbox",
-    "files::disk files::direct files::background files::pacing files::uncached files::volume",
+    "files::disk files::direct files::closer files::gate files::uncached files::volume files::write_back",
     "buffers reserve workers spsc memory",
     "sys clock",
     "cpus sync",

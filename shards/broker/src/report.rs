@@ -192,8 +192,8 @@ pub struct CoreReport {
     pub failed_dirs: Vec<u16>,
     /// The cordoned log dirs, as indexes into `log.dirs`.
     pub cordoned_dirs: Vec<u16>,
-    /// For each log dir, the bytes a second that its device's background work may use.
-    pub background_budgets: Vec<u64>,
+    /// For each log dir, what waits at its device's gate.
+    pub device_loads: Vec<crate::node::disk_budget::DeviceLoad>,
     /// The core's current metadata.
     pub image: Arc<Image>,
     pub shard: Option<ShardReport>,
@@ -468,7 +468,7 @@ impl CoreReport {
             latency: node.metrics.latency,
             slow_request_ms: (node.slow_request_ns / 1_000_000) as i64,
             failed_dirs: dirs.clone().filter(|dir| node.dirs.is_failed(*dir)).collect(),
-            background_budgets: node.identity.dirs.iter().map(|dir| dir.budget.rate()).collect(),
+            device_loads: node.identity.dirs.iter().map(|dir| dir.budget.load()).collect(),
             cordoned_dirs: dirs.filter(|dir| node.is_cordoned(*dir)).collect(),
             image: Arc::clone(&node.image),
             shard: None,

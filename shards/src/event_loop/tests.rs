@@ -21,7 +21,6 @@ use super::*;
 use crate::backend::{Bell, Calls};
 use crate::buffers::{Budget, Buffers};
 use crate::channels::Wiring;
-use crate::files::background::Background;
 use crate::files::disk::RealDisk;
 use crate::jobs::NodePools;
 use crate::net::close_log::CloseLog;
@@ -142,7 +141,7 @@ fn two_loops() -> [Loop<Server, Kernel>; 2] {
             machine: Server::new(Rc::clone(&host)),
             backend: Kernel { host, bell, calls: Calls::default() },
             sockets: Sockets::new(buffers, limits.clone(), Arc::default(), Arc::default(), close_log),
-            files: Files::new(disk.clone(), Background::without_thread(), Default::default(), Box::new(drop)),
+            files: Files::new(disk.clone(), Default::default(), Box::new(drop)),
             channels,
             jobs: Jobs::start(core, true, &disk, inbox.clone(), pools.clone()).expect("threads"),
             inbox,

@@ -6,6 +6,7 @@
 //! - those to a device on which an inline write has stalled (`stalls.rs`), or that the watchdog suspects;
 //! - those to a file whose lock another thread may hold: for `fallocate`, for our own write-back, and on XFS
 //!   for a cold read;
+//! - the first to a log that was reopened, since it may read the last block from the disk;
 //! - the backlog of a replica that catches up.
 //!
 //! Each append is judged when it is the next of its file, so a detour ends with its reason.
@@ -19,7 +20,6 @@
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
-use std::ops::Range;
 use std::sync::Arc;
 
 use broker::messages::event::Event;
@@ -31,8 +31,6 @@ use bytes::Bytes;
 use protocol::{Map, Mono};
 use storage::FileRef;
 
-use super::background::Background;
-use super::pacing::{self, Pacing};
 use super::stalls::{StallThresholds, Stalls};
 use super::timing::{Place, SlowOperations};
 use super::volume::Volume;
@@ -71,7 +69,7 @@ pub(super) struct Append {
     size: usize,
     /// The bytes that are written.
     done: usize,
-    /// It belongs to a catch-up, or an inline attempt was refused.
+    /// It belongs to a catch-up, is the first to a reopened log, or an inline attempt was refused.
     needs_worker: bool,
 }
 
@@ -130,7 +128,6 @@ enum Stop {
 
 pub(super) struct Appends {
     pub offload: Offload,
-    pub background: Arc<Background>,
     pub inline_write: Arc<InlineWrite>,
     /// How much longer than their bytes explain inline writes have taken. The loop resets it.
     pub waited_ns: u64,
@@ -141,7 +138,6 @@ pub(super) struct Appends {
     lanes: [Lane; 2],
     large_writes: Map<u64, LargeWrites>,
     stalls: Stalls,
-    pacing: Pacing,
 }
 
 impl Append {
@@ -160,10 +156,9 @@ impl Append {
 }
 
 impl Appends {
-    pub fn new(background: Arc<Background>, thresholds: StallThresholds) -> Self {
+    pub fn new(thresholds: StallThresholds) -> Self {
         Self {
             offload: Offload::None,
-            background,
             inline_write: Arc::default(),
             waited_ns: 0,
             new: Vec::new(),
@@ -171,7 +166,6 @@ impl Appends {
             lanes: [(); 2].map(|()| Lane { allowance: ALLOWANCE, queue: VecDeque::new() }),
             large_writes: Map::default(),
             stalls: Stalls::new(thresholds),
-            pacing: Pacing::default(),
         }
     }
 
@@ -255,7 +249,7 @@ impl Appends {
             Ok(0) if *done < size => Err(IoFailure::Broken(libc::EIO)),
             Ok(more) => {
                 let from = *position + *done as u64;
-                self.write_back(&task.file, from..from + more as u64, io.backend);
+                disk::on_appended(&task.file, from..from + more as u64);
                 *done += more;
                 if *done < size {
                     return io.backend.start(task);
@@ -445,7 +439,7 @@ impl Appends {
                 Err(error) => stop = Some(Stop::Failed(io_failure(&error))),
             }
         }
-        self.write_back(&group[0].file, from..from + written as u64, io.backend);
+        disk::on_appended(&group[0].file, from..from + written as u64);
         stop
     }
 
@@ -497,15 +491,6 @@ impl Appends {
             io.slow.record(file, Span::new(began, now), Place::Inline { has_slept });
         }
         result
-    }
-
-    fn write_back<B: Backend>(&mut self, file: &FileRef, appended: Range<u64>, backend: &B) {
-        let chunks = pacing::completed_chunks(appended);
-        if !chunks.is_empty() && self.pacing.admit(chunks.end - chunks.start, backend.mono()) {
-            // The range also covers the chunks that a burst or a full queue has left out, so that later ones
-            // do not reach the disk before them. The kernel visits only dirty pages.
-            self.background.write_back(file, 0..chunks.end);
-        }
     }
 }
 

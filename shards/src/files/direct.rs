@@ -18,7 +18,7 @@ use bytes::Bytes;
 use protocol::{Map, Mono};
 use storage::FileRef;
 
-use crate::files::{background, disk};
+use crate::files::{closer, disk};
 use crate::sys::aligned_buffers::{ALIGNED_BUFFER_SIZE, AlignedBuffer, AlignedBuffers};
 use crate::sys::file::{self, cached, open_direct, read_direct};
 
@@ -62,7 +62,7 @@ struct DirectFile {
 impl Drop for DirectFile {
     fn drop(&mut self) {
         if let Some(file) = self.file.take() {
-            background::close(self.device, file);
+            closer::close(self.device, file);
         }
     }
 }

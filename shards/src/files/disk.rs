@@ -4,8 +4,10 @@
 //! The traits' methods may block. They run on job threads, on file threads and at startup.
 
 use std::any::Any;
+use std::cell::Cell;
 use std::fs;
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -13,15 +15,21 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use broker::node::activity::{DirActivity, InFlight, Operation};
+use broker::node::disk_budget::DiskBudget;
+use protocol::Map;
 use storage::file::{DirEntry, ReserveUse};
 use storage::jobs::boot::BootNote;
 use storage::jobs::disk::{self, StdDisk};
 use storage::{Disk, DiskSpace, File, FileRef, OpenMode};
 
+use crate::files::gate::{GRAIN_BYTES, Gate};
 use crate::files::volume::{Access, LockUse, LockUsers, Volume};
-use crate::files::{background, direct, pacing, uncached};
+use crate::files::write_back::{Failures, OpenFile};
+use crate::files::{direct, uncached};
 use crate::reserve::Reserve;
-use crate::sys;
+use crate::{clock, sys};
+
+pub(crate) const METADATA_DIR: &str = "__cluster_metadata-0";
 
 /// The filesystem of this machine.
 #[derive(Default, Debug)]
@@ -36,8 +44,7 @@ struct LogDir {
     /// Opened before any write, because the kernel reports a write-back error once to each descriptor that
     /// was already open, and may not report it to later ones. Two log dirs may share a filesystem.
     open: fs::File,
-    lock: BootNote,
-    is_marked: AtomicBool,
+    failures: Arc<Failures>,
     /// The disk space reserve. It is locked while a write uses it, so that a refill cannot take the space
     /// released for that write.
     reserve: Mutex<Option<Reserve>>,
@@ -45,34 +52,84 @@ struct LogDir {
 
 impl LogDir {
     fn sync(&self) -> io::Result<()> {
-        sys::file::sync_filesystem(self.open.as_raw_fd()).inspect_err(|_| self.sync_failed())
+        let synced = sys::file::sync_filesystem(self.open.as_raw_fd());
+        synced.and_then(|()| self.failures.check_write_back()).inspect_err(|_| self.failures.sync_failed())
     }
 
-    /// Records a failed sync for the log dir, on the thread that gets the error and before the process can
-    /// exit because of it. The kernel does not report the error again after a restart.
-    fn sync_failed(&self) {
-        if !self.is_marked.load(Ordering::Relaxed) && self.lock.mark_failed_sync(&StdDisk).is_ok() {
-            self.is_marked.store(true, Ordering::Relaxed);
-        }
+    fn path(&self) -> &Path {
+        self.failures.lock.dir()
     }
 }
 
+/// A background thread's smaller reads go straight to the disk, one at a time.
+const GATED_READ_SIZE_MIN: usize = 64 << 10;
+
+thread_local! {
+    static IS_BACKGROUND: Cell<bool> = const { Cell::new(false) };
+}
+
+/// No client waits for the calling thread, so its large cold reads and its syncs pass the gates.
+pub fn gate_this_thread() {
+    IS_BACKGROUND.set(true);
+}
+
 struct RealFile {
-    /// `None` only during the drop.
-    file: Option<fs::File>,
+    open: Arc<OpenFile>,
     is_direct: bool,
-    log_dir: Option<Arc<LogDir>>,
     volume: Option<Arc<Volume>>,
+    /// `None` for the metadata log.
+    gate: Option<Arc<Gate>>,
     lock_users: Option<Arc<LockUsers>>,
     /// A read may have gone to the disk, so the page cache may have pages that are not filled yet.
     was_read_cold: AtomicBool,
-    /// Held during an inline append and during our own write-back. See [`start_write_back`].
-    extents: Mutex<()>,
+    reads_ahead: AtomicBool,
 }
 
 impl RealFile {
     fn file(&self) -> &fs::File {
-        self.file.as_ref().expect("the file is set until the drop")
+        self.open.file()
+    }
+
+    fn on_written(&self, range: Range<u64>) {
+        if let Some(gate) = self.gate.as_ref().filter(|_| crosses_grain(&range)) {
+            gate.on_written(&self.open, range);
+        }
+    }
+
+    fn applying_gate(&self) -> Option<&Arc<Gate>> {
+        self.gate.as_ref().filter(|gate| gate.applies(clock::mono()))
+    }
+
+    /// Whether a read of this range is known to reach the disk.
+    fn reads_disk(&self, position: u64, len: usize) -> bool {
+        let (fd, page_size) = (self.file().as_raw_fd(), sys::file::page_size());
+        let (begin, size) = direct::cache_window(position, len as u64, page_size);
+        // The range may end a few bytes after the file.
+        let is_cached = match sys::file::cached(fd, begin, size) {
+            Ok(cached) => cached.all + page_size >= size,
+            Err(_) => sys::file::is_filled(fd, position, len as u64).unwrap_or(true),
+        };
+        let uses_page_cache = self.volume.as_ref().is_some_and(|volume| volume.uses_page_cache);
+        uses_page_cache && (self.is_direct || !is_cached)
+    }
+
+    fn set_read_ahead(&self, is_on: bool) {
+        if self.reads_ahead.swap(is_on, Ordering::Relaxed) != is_on {
+            sys::file::set_read_ahead(self.file().as_raw_fd(), is_on);
+        }
+    }
+
+    fn check_write_back(&self) -> io::Result<()> {
+        let failures = self.open.failures.as_ref().filter(|_| self.gate.is_some());
+        failures.map_or(Ok(()), |failures| failures.check_write_back())
+    }
+
+    fn sync(&self, sync: fn(&fs::File) -> io::Result<()>) -> io::Result<()> {
+        if IS_BACKGROUND.get() {
+            self.wait_for_write_back();
+        }
+        let _in_flight = self.begin(Operation::Sync);
+        sync(self.file()).and_then(|()| self.check_write_back()).inspect_err(|_| self.sync_failed())
     }
 
     fn begin(&self, operation: Operation) -> Option<InFlight> {
@@ -98,12 +155,8 @@ impl RealFile {
     }
 }
 
-impl Drop for RealFile {
-    fn drop(&mut self) {
-        if let Some(file) = self.file.take() {
-            background::close(self.volume.as_ref().map_or(0, |volume| volume.device), file);
-        }
-    }
+fn crosses_grain(range: &Range<u64>) -> bool {
+    range.start / GRAIN_BYTES != range.end / GRAIN_BYTES
 }
 
 /// Deduplicates `devices`. Returns device 0 if the list is empty.
@@ -161,20 +214,37 @@ pub fn may_block_append(file: &FileRef) -> bool {
     })
 }
 
-/// Starts the write-back of a range, once no inline append to the file is in flight.
-///
-/// Write-back allocates blocks with the file's extents locked, and may read a bitmap or wait for the journal
-/// meanwhile. On a saturated disk that takes up to a second, for which an append to the file sleeps.
-pub fn start_write_back(file: &FileRef, range: std::ops::Range<u64>) {
-    if let Some(file) = real(file) {
-        let _extents = file.extents.lock();
-        sys::file::start_write_back(file.file().as_raw_fd(), range);
+/// Reports appended bytes to the file's gate.
+pub fn on_appended(file: &FileRef, range: Range<u64>) {
+    if crosses_grain(&range)
+        && let Some(file) = real(file)
+    {
+        file.on_written(range);
     }
 }
 
-/// Keeps [`start_write_back`] off the file while the result lives; `None` if it is in flight.
+/// The gate that a core's large read has to pass. The kernel's read-ahead would bypass it, so such a read
+/// turns that off for its file, until another one goes straight to the disk.
+pub fn gate_of_read(file: &FileRef, position: u64, len: usize, is_bulk: bool) -> Option<Arc<Gate>> {
+    let file = real(file)?;
+    let Some(gate) = file.applying_gate().filter(|_| is_bulk) else {
+        file.set_read_ahead(true);
+        return None;
+    };
+    file.reads_disk(position, len).then(|| {
+        file.set_read_ahead(false);
+        Arc::clone(gate)
+    })
+}
+
+/// Whether a write-back has failed in the file's log dir, so that no sync of it may succeed.
+pub fn has_failed_write_back(file: &FileRef) -> bool {
+    real(file).is_some_and(|file| file.check_write_back().is_err())
+}
+
+/// Keeps write-back from starting on the file while the result lives; `None` if it is starting.
 pub fn try_lock_extents(file: &FileRef) -> Option<Option<MutexGuard<'_, ()>>> {
-    real(file).map_or(Some(None), |file| file.extents.try_lock().ok().map(Some))
+    real(file).map_or(Some(None), |file| file.open.extents.try_lock().ok().map(Some))
 }
 
 /// Announces an operation that a worker thread will perform on an open file.
@@ -184,6 +254,12 @@ pub fn use_lock(file: &FileRef, access: Access) -> Option<LockUse> {
 
 impl File for RealFile {
     fn read_at(&self, buf: &mut [u8], position: u64) -> io::Result<usize> {
+        // A job reads one block at a time, and would be slow without read-ahead.
+        self.set_read_ahead(true);
+        let is_gated = buf.len() >= GATED_READ_SIZE_MIN && IS_BACKGROUND.get();
+        let gate = self.applying_gate().filter(|_| is_gated && self.reads_disk(position, buf.len()));
+        let size = if self.is_direct { buf.len().min(uncached::READ_BYTES_MAX) } else { buf.len() };
+        let _permit = gate.map(|gate| gate.wait_for_read(size));
         if let Some(size) = self.read_cached(buf, position) {
             return Ok(size);
         }
@@ -198,12 +274,7 @@ impl File for RealFile {
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
         let _in_flight = self.begin(Operation::Write);
         self.file().write_all_at(bytes, position)?;
-        // Otherwise a compacted or moved segment would reach the disk in one burst at its sync, whatever the
-        // budget at which it was written.
-        let chunks = pacing::completed_chunks(position..position + bytes.len() as u64);
-        if !chunks.is_empty() {
-            sys::file::start_write_back(self.file().as_raw_fd(), chunks);
-        }
+        self.on_written(position..position + bytes.len() as u64);
         Ok(())
     }
 
@@ -212,14 +283,18 @@ impl File for RealFile {
         sys::file::pwritev(self.file().as_raw_fd(), bytes, position)
     }
 
+    fn wait_for_write_back(&self) {
+        if let Some(gate) = &self.gate {
+            gate.wait_for_write_back(Some(self.open.key));
+        }
+    }
+
     fn sync_data(&self) -> io::Result<()> {
-        let _in_flight = self.begin(Operation::Sync);
-        self.file().sync_data().inspect_err(|_| self.sync_failed())
+        self.sync(fs::File::sync_data)
     }
 
     fn sync_all(&self) -> io::Result<()> {
-        let _in_flight = self.begin(Operation::Sync);
-        self.file().sync_all().inspect_err(|_| self.sync_failed())
+        self.sync(fs::File::sync_all)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
@@ -250,8 +325,8 @@ impl File for RealFile {
     }
 
     fn sync_failed(&self) {
-        if let Some(log_dir) = &self.log_dir {
-            log_dir.sync_failed();
+        if let Some(failures) = &self.open.failures {
+            failures.sync_failed();
         }
     }
 }
@@ -265,14 +340,13 @@ impl RealDisk {
             let open = fs::File::open(lock.dir()).ok()?;
             Some(Arc::new(LogDir {
                 open,
-                lock: lock.clone(),
-                is_marked: AtomicBool::new(false),
+                failures: Arc::new(Failures::new(lock.clone())),
                 reserve: Mutex::default(),
             }))
         });
         let log_dirs: Vec<Arc<LogDir>> = log_dirs.collect();
         let volumes = log_dirs.iter().filter_map(|log_dir| {
-            let dir = log_dir.lock.dir();
+            let dir = log_dir.path();
             Some((dir.to_owned(), Volume::of(dir, &log_dir.open).ok()?))
         });
         let volumes = Self::with_volumes(volumes).volumes;
@@ -280,7 +354,11 @@ impl RealDisk {
     }
 
     pub(crate) fn with_volumes(volumes: impl IntoIterator<Item = (PathBuf, Volume)>) -> Self {
-        let mut volumes: Vec<_> = volumes.into_iter().map(|(dir, volume)| (dir, Arc::new(volume))).collect();
+        let mut gates = Map::<u64, Arc<Gate>>::default();
+        let mut volumes = Vec::from_iter(volumes.into_iter().map(|(dir, mut volume)| {
+            volume.gate = Arc::clone(gates.entry(volume.device).or_default());
+            (dir, Arc::new(volume))
+        }));
         // Log dirs may be nested, so the longest path must match first.
         volumes.sort_by_key(|(dir, _)| std::cmp::Reverse(dir.as_os_str().len()));
         Self { log_dirs: Vec::new(), volumes }
@@ -290,10 +368,18 @@ impl RealDisk {
         self.volumes.iter().map(|(_, volume)| &**volume)
     }
 
-    /// Counts the operations in the log dir `path` from now on.
-    pub(crate) fn watch(&self, path: &Path, activity: &Arc<DirActivity>) {
+    /// The gate of each device.
+    pub(crate) fn gates(&self) -> Vec<Arc<Gate>> {
+        let gates = Map::from_iter(self.volumes().map(|volume| (volume.device, Arc::clone(&volume.gate))));
+        gates.into_values().collect()
+    }
+
+    /// Counts the operations in the log dir `path` from now on, and has its gate pace `budget`.
+    pub(crate) fn watch(&self, path: &Path, activity: &Arc<DirActivity>, budget: &Arc<DiskBudget>) {
         if let Some((_, volume)) = self.volumes.iter().find(|(dir, _)| dir == path) {
             volume.activity.get_or_init(|| Arc::clone(activity));
+            volume.gate.budget.get_or_init(|| Arc::clone(budget));
+            volume.gate.poll();
         }
     }
 
@@ -303,19 +389,22 @@ impl RealDisk {
 
     fn wrap(&self, path: &Path, file: fs::File, is_direct: bool) -> Box<dyn File> {
         let volume = self.volume_at(path).cloned();
-        let lock_users = volume.as_ref().and_then(|volume| volume.lock_users());
-        let log_dir = self.log_dir_of(path).cloned();
-        let was_read_cold = AtomicBool::new(false);
-        let extents = Mutex::default();
+        let device = volume.as_ref().map_or(0, |volume| volume.device);
+        let failures = self.log_dir_of(path).map(|dir| Arc::clone(&dir.failures));
         Box::new(RealFile {
-            file: Some(file),
+            open: OpenFile::new(file, path, device, failures),
             is_direct,
-            log_dir,
+            gate: self.gate_at(path).cloned(),
+            lock_users: volume.as_ref().and_then(|volume| volume.lock_users()),
             volume,
-            lock_users,
-            was_read_cold,
-            extents,
+            was_read_cold: AtomicBool::new(false),
+            reads_ahead: AtomicBool::new(true),
         })
+    }
+
+    fn gate_at(&self, path: &Path) -> Option<&Arc<Gate>> {
+        let is_metadata = path.parent().is_some_and(|dir| dir.ends_with(METADATA_DIR));
+        self.volume_at(path).filter(|_| !is_metadata).map(|volume| &volume.gate)
     }
 
     fn volume_at(&self, path: &Path) -> Option<&Arc<Volume>> {
@@ -325,8 +414,8 @@ impl RealDisk {
     /// The log dir that contains `path`.
     fn log_dir_of(&self, path: &Path) -> Option<&Arc<LogDir>> {
         // Log dirs may be nested.
-        let containing = self.log_dirs.iter().filter(|log_dir| path.starts_with(log_dir.lock.dir()));
-        containing.max_by_key(|log_dir| log_dir.lock.dir().as_os_str().len())
+        let containing = self.log_dirs.iter().filter(|log_dir| path.starts_with(log_dir.path()));
+        containing.max_by_key(|log_dir| log_dir.path().as_os_str().len())
     }
 }
 
@@ -400,6 +489,9 @@ impl Disk for RealDisk {
     }
 
     fn sync_below(&self, path: &Path) -> io::Result<()> {
+        if let Some(gate) = self.gate_at(path).filter(|_| IS_BACKGROUND.get()) {
+            gate.wait_for_write_back(None);
+        }
         let _in_flight = self.begin(path, Operation::Sync);
         match self.log_dir_of(path) {
             Some(dir) => dir.sync(),
@@ -410,7 +502,7 @@ impl Disk for RealDisk {
     fn refill_reserve(&self, path: &Path) {
         let Some(dir) = self.log_dir_of(path) else { return };
         let Ok(mut reserve) = dir.reserve.try_lock() else { return };
-        *reserve = reserve.take().or_else(|| Reserve::create(dir.lock.dir()).ok());
+        *reserve = reserve.take().or_else(|| Reserve::create(dir.path()).ok());
         if let Some(reserve) = &mut *reserve {
             reserve.refill();
         }

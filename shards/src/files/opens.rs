@@ -24,6 +24,12 @@ pub(super) enum Pending {
     Read(Read),
 }
 
+impl Pending {
+    pub fn is_append(&self) -> bool {
+        matches!(self, Self::Append(_))
+    }
+}
+
 /// The file opens in flight on one core. Their number is bounded, because the state machine limits its
 /// effects in flight.
 #[derive(Default)]

@@ -1,5 +1,6 @@
 //! A core's file reads. Small ones go first, and each uses the cheapest method: the page cache, direct I/O,
-//! or a kernel thread that may block on the disk.
+//! or a kernel thread that may block on the disk. A large bulk read that misses the page cache first waits at
+//! its device's gate.
 //!
 //! Invariants:
 //! - every read produces exactly one event, or one entry of `loaded` if it is for a connection. The result is
@@ -8,6 +9,7 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::sync::Arc;
 
 use broker::messages::event::Event;
 use broker::messages::ids::{ConnId, Token};
@@ -21,6 +23,8 @@ use crate::backend::{Backend, FileOp, FileTask};
 use crate::buffers::{Budget, Buffers};
 use crate::files::direct::{Direct, ReadMethod};
 use crate::files::disk;
+use crate::files::gate::{self, Gate, Permit};
+use crate::mailbox::Mailbox;
 
 /// A queued read.
 pub struct Read {
@@ -31,6 +35,9 @@ pub struct Read {
     pub file: FileRef,
     pub position: u64,
     pub len: usize,
+    /// No acknowledgement waits for it.
+    pub is_bulk: bool,
+    pub permit: Option<Permit>,
 }
 
 pub struct Reads {
@@ -40,6 +47,11 @@ pub struct Reads {
     /// The devices take turns at being first, since they share `LARGE_PER_TURN_MAX`.
     queues: Vec<Queue>,
     queued_count: usize,
+    /// The reads that a gate has admitted. Created with the first read that waits.
+    admitted: Option<Arc<Mailbox<Read>>>,
+    /// The reads that are at a gate or in `admitted`.
+    gated_count: usize,
+    poll_at: Mono,
     /// Results of reads for connections.
     pub loaded: Vec<(ConnId, IoResult<Bytes>)>,
 }
@@ -51,6 +63,8 @@ struct Queue {
     small: VecDeque<Read>,
     large: VecDeque<Read>,
     in_flight: usize,
+    /// Set once a read has waited there.
+    gate: Option<Arc<Gate>>,
 }
 
 /// The most reads in flight per device. Further reads are queued.
@@ -69,6 +83,9 @@ impl Default for Reads {
             direct: Direct::default(),
             queues: Vec::new(),
             queued_count: 0,
+            admitted: None,
+            gated_count: 0,
+            poll_at: Mono(0),
             loaded: Vec::new(),
         }
     }
@@ -113,11 +130,13 @@ impl Reads {
         if self.is_idle() {
             return;
         }
+        self.take_admitted();
         self.queues.rotate_left(1);
         let mut large_count = 0;
         for index in 0..self.queues.len() {
             while let Some(read) = self.queues[index].pop(&mut large_count) {
                 self.queued_count -= 1;
+                let Some(read) = self.pass_gate(index, read, backend) else { continue };
                 let opened = read.file.get(disk).map(storage::File::raw_fd);
                 match opened.and_then(|fd| fd.ok_or_else(|| io::Error::from_raw_os_error(libc::EBADF))) {
                     Ok(fd) => {
@@ -127,6 +146,41 @@ impl Reads {
                     Err(error) => self.ended(read.token, read.conn, Err(io_failure(&error)), events),
                 }
             }
+        }
+    }
+
+    /// Returns the read if it may start now, and otherwise leaves it at the gate.
+    fn pass_gate<B: Backend>(&mut self, index: usize, mut read: Read, backend: &B) -> Option<Read> {
+        if read.len <= SMALL_SIZE_MAX {
+            return Some(read);
+        }
+        let Some(gate) = disk::gate_of_read(&read.file, read.position, read.len, read.is_bulk) else {
+            // Another reader may have loaded the range meanwhile.
+            return Some(Read { permit: None, ..read });
+        };
+        if read.permit.is_some() {
+            return Some(read);
+        }
+        let admitted =
+            self.admitted.get_or_insert_with(|| Arc::new(Mailbox::new(Arc::clone(backend.bell()))));
+        let admitted = Arc::clone(admitted);
+        self.gated_count += 1;
+        self.queues[index].gate.insert(gate).admit_read(read.len, move |permit| {
+            read.permit = Some(permit);
+            admitted.put(read);
+        });
+        None
+    }
+
+    /// Admitted reads go before the other large ones, since they hold a part of the window.
+    fn take_admitted(&mut self) {
+        let mut reads = Vec::new();
+        self.admitted.iter().for_each(|admitted| admitted.take(&mut reads));
+        self.gated_count -= reads.len();
+        self.queued_count += reads.len();
+        for read in reads {
+            let large = &mut self.queue_of(disk::device_of(&read.file)).large;
+            large.insert(large.partition_point(|other| other.permit.is_some()), read);
         }
     }
 
@@ -156,7 +210,8 @@ impl Reads {
         };
         match way {
             ReadMethod::Direct(direct) => {
-                backend.start(FileTask::new(read.token, read.file, fd, FileOp::Direct(direct)))
+                let task = FileTask::new(read.token, read.file, fd, FileOp::Direct(direct));
+                backend.start(task.with_permit(read.permit));
             }
             ReadMethod::Cached => self.start_buffered(read, fd, true, backend),
             ReadMethod::Kernel => self.start_buffered(read, fd, false, backend),
@@ -164,12 +219,12 @@ impl Reads {
     }
 
     fn start_buffered<B: Backend>(&mut self, read: Read, fd: i32, is_cached: bool, backend: &mut B) {
-        let Read { token, conn, file, position, len } = read;
+        let Read { token, conn, file, position, len, permit, .. } = read;
         // A log read includes the header of the next batch.
         let buffer_size = len.saturating_sub(HEADER_BYTES).next_power_of_two() + HEADER_BYTES;
         let buffer_size = buffer_size.clamp(SMALL_SIZE_MAX, INITIAL_BUFFER_SIZE_MAX);
         let op = FileOp::Read { buffer: self.buffers.take(buffer_size), position, len, is_cached, conn };
-        backend.start(FileTask::new(token, file, fd, op));
+        backend.start(FileTask::new(token, file, fd, op).with_permit(permit));
     }
 
     /// Handles a read completion from the backend.
@@ -188,7 +243,8 @@ impl Reads {
                 match self.direct.completed(direct, outcome, backend.mono()) {
                     Some(bytes) => Ok(bytes),
                     None => {
-                        let read = Read { token: task.token, conn, file: task.file, position, len };
+                        let FileTask { token, file, permit, .. } = task;
+                        let read = Read { token, conn, file, position, len, is_bulk: false, permit };
                         self.start_buffered(read, task.fd, false, backend);
                         return;
                     }
@@ -217,6 +273,7 @@ impl Reads {
             }
             _ => return,
         };
+        task.permit.iter_mut().for_each(|permit| permit.is_sample = result.is_ok());
         self.ended(task.token, conn, result, events);
         self.queue_of(device).in_flight -= 1;
     }
@@ -228,17 +285,30 @@ impl Reads {
 
     /// Whether the next turn has reads to start or results to deliver.
     pub fn has_work(&self) -> bool {
-        (!self.is_idle() && self.queues.iter().any(Queue::may_start)) || !self.loaded.is_empty()
+        (!self.is_idle() && (self.has_admitted() || self.queues.iter().any(Queue::may_start)))
+            || !self.loaded.is_empty()
     }
 
-    /// Whether no read is queued.
+    pub fn has_admitted(&self) -> bool {
+        self.gated_count > 0 && self.admitted.as_ref().is_some_and(|admitted| admitted.any())
+    }
+
+    pub fn deadline(&self) -> Mono {
+        if self.gated_count > 0 { self.poll_at } else { Mono::NEVER }
+    }
+
+    /// Whether no read is queued, here or at a gate.
     pub fn is_idle(&self) -> bool {
-        self.queued_count == 0
+        self.queued_count + self.gated_count == 0
     }
 
     /// Frees idle buffers and descriptors. Called once a turn.
     pub fn expire(&mut self, now: Mono) {
         self.direct.expire(now);
+        if self.deadline() <= now {
+            self.poll_at = now.after(gate::POLL_INTERVAL);
+            self.queues.iter().flat_map(|queue| &queue.gate).for_each(Gate::poll);
+        }
     }
 
     /// The memory held by read buffers.

@@ -2,6 +2,7 @@
 //! operation explicitly.
 
 mod appends;
+mod gates;
 
 use std::collections::VecDeque;
 use std::io::IoSlice;
@@ -127,7 +128,6 @@ impl Core {
         let sink = Arc::clone(&log);
         let files = Files::new(
             disk.clone(),
-            Background::without_thread(),
             StallThresholds::default(),
             Box::new(move |line| sink.lock().unwrap().push(line)),
         );
@@ -217,13 +217,8 @@ fn a_cold_read_in_flight_prevents_inline_appends_only_on_xfs() {
         const END: u64 = 8 << 20;
         assert!(core.append(&file, END, b"old"));
         // The reader is another core.
-        let mut reader = Files::new(
-            core.disk.clone(),
-            Background::start(&[]).unwrap(),
-            StallThresholds::default(),
-            Box::new(drop),
-        );
-        reader.read(Token::NONE, file.clone(), 0, 3);
+        let mut reader = Files::new(core.disk.clone(), StallThresholds::default(), Box::new(drop));
+        reader.read(Token::NONE, file.clone(), 0, 3, false);
         reader.start_reads(&mut core.backend, &mut core.events);
         let read = core.backend.started.pop_front().expect("the read is in flight");
         assert_eq!(core.append(&file, END + 3, b"new"), is_inline);
@@ -386,7 +381,7 @@ fn a_failed_open_fails_every_effect_that_has_waited_for_it() {
     let mut core = Core::new("gone", EXT4);
     let file = FileHandle::new(core.dir.join("a/gone"));
     file.set_gone();
-    core.files.read(Token::NONE, file.clone(), 0, 1);
+    core.files.read(Token::NONE, file.clone(), 0, 1, false);
     core.files.allocate(file.clone(), 0, 4096);
     core.files.sync(Token::NONE, file.clone(), &mut core.backend, &mut core.events);
     assert!(!core.append(&file, 0, b"x"));
@@ -400,24 +395,6 @@ fn a_failed_open_fails_every_effect_that_has_waited_for_it() {
         ]
     ));
     assert!(core.backend.started.is_empty() && !file.path().exists());
-}
-
-#[test]
-fn inline_and_offloaded_appends_start_write_back_up_to_their_chunk_without_a_gap() {
-    const CHUNK: u64 = pacing::CHUNK_SIZE;
-    let mut core = Core::new("paced", EXT4);
-    let file = core.file("a/0");
-    assert!(core.append(&file, CHUNK - 2, b"x") && core.append(&file, CHUNK - 1, b"xx"));
-    core.files.allocate(file.clone(), 0, 4096);
-    core.files.write_out(&mut core.backend, &mut core.events);
-    assert!(!core.append(&file, 2 * CHUNK - 1, b"x"));
-    core.complete();
-    core.complete();
-    let ranges = core.files.appends.background.take_tasks().into_iter().map(|task| match task {
-        background::Task::WriteBack(_, range) => range,
-        background::Task::Close(_) => panic!("nothing is closed"),
-    });
-    assert_eq!(ranges.collect::<Vec<_>>(), [0..CHUNK, 0..2 * CHUNK]);
 }
 
 #[test]
@@ -457,7 +434,7 @@ fn opening_an_existing_file_is_no_progress_of_its_log_dir() {
     std::fs::create_dir_all(&dir).unwrap();
     let (disk, activity) =
         (RealDisk::with_volumes([(dir.clone(), Volume::new(&dir, 1, 0))]), Arc::<DirActivity>::default());
-    disk.watch(&dir, &activity);
+    disk.watch(&dir, &activity, &Arc::default());
     let _hung = activity.begin(Operation::Write);
     let progress = [storage::OpenMode::Create, storage::OpenMode::Write].map(|mode| {
         disk.open(&dir.join("a"), mode).unwrap();
@@ -478,7 +455,7 @@ fn reads_of_a_hung_disk_leave_other_devices_their_slots() {
                 core.files.start_reads(&mut core.backend, &mut core.events);
             }
         };
-        (0..200).for_each(|_| core.files.read(Token::NONE, hung.clone(), 0, len));
+        (0..200).for_each(|_| core.files.read(Token::NONE, hung.clone(), 0, len, true));
         start_all(&mut core);
         let in_flight = std::mem::take(&mut core.backend.started);
         assert_eq!(in_flight.len(), 64);
@@ -490,7 +467,7 @@ fn reads_of_a_hung_disk_leave_other_devices_their_slots() {
             }
             core.events.len()
         };
-        (0..100).for_each(|_| core.files.read(Token::NONE, healthy.clone(), 0, len));
+        (0..100).for_each(|_| core.files.read(Token::NONE, healthy.clone(), 0, len, true));
         assert_eq!(complete_all(&mut core), 100);
         core.backend.started = in_flight;
         assert_eq!(complete_all(&mut core), 300);

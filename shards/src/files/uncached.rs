@@ -11,7 +11,7 @@ use crate::sys;
 /// Suits every sector size.
 const ALIGNMENT: usize = 4096;
 /// A longer read would hold up the disk's other requests.
-const READ_BYTES_MAX: usize = 128 << 10;
+pub(super) const READ_BYTES_MAX: usize = 128 << 10;
 
 /// `None` if the file system has no direct I/O.
 pub(super) fn open(path: &Path) -> io::Result<Option<fs::File>> {

@@ -18,6 +18,7 @@ use std::time::SystemTime;
 use broker::messages::log::{Level, LogLine};
 use broker::node::activity::{DirActivity, InFlight, Operation};
 
+use super::gate::Gate;
 use crate::sys;
 
 /// File system magic numbers, as `statfs` reports them.
@@ -30,6 +31,8 @@ pub struct Volume {
     pub dir: PathBuf,
     /// Log dirs with the same number share a disk's write throttling and file threads.
     pub device: u64,
+    /// Shared by the log dirs of the device.
+    pub gate: Arc<Gate>,
     is_xfs: bool,
     /// ZFS has a cache of its own.
     pub uses_page_cache: bool,
@@ -57,6 +60,7 @@ impl Volume {
         Self {
             dir: dir.to_owned(),
             device,
+            gate: Arc::default(),
             is_xfs: kind == XFS,
             uses_page_cache: kind != ZFS,
             has_stable_writes: false,

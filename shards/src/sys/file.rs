@@ -44,13 +44,24 @@ pub fn pread(file: i32, bytes: &mut BytesMut, len: usize, position: u64) -> io::
     Ok(got)
 }
 
-/// Reopens a file for direct I/O. It uses the descriptor, since the path may refer to another file by now.
+/// Opens a file again for reading. It uses the descriptor, since the path may refer to another file by now.
+pub fn open_again(file: i32, flags: i32) -> io::Result<std::fs::File> {
+    std::fs::OpenOptions::new().read(true).custom_flags(flags).open(format!("/proc/self/fd/{file}"))
+}
+
+/// Opens a file again for direct I/O.
 pub fn open_direct(file: i32) -> io::Result<OwnedFd> {
-    let options = libc::O_DIRECT | libc::O_CLOEXEC;
-    let path = format!("/proc/self/fd/{file}");
-    let direct = std::fs::OpenOptions::new().read(true).custom_flags(options).open(path)?;
+    let direct = open_again(file, libc::O_DIRECT)?;
     set_status_flags(direct.as_raw_fd(), libc::O_DIRECT | libc::O_NOATIME);
     Ok(direct.into())
+}
+
+/// Whether a read that misses the page cache may also read the pages after it.
+pub fn set_read_ahead(file: i32, is_on: bool) {
+    // SAFETY: plain call without pointers.
+    unsafe {
+        libc::posix_fadvise(file, 0, 0, if is_on { libc::POSIX_FADV_NORMAL } else { libc::POSIX_FADV_RANDOM })
+    };
 }
 
 /// Keeps reads of a file that was opened without status flags from updating its access time. With `relatime`
@@ -105,6 +116,7 @@ pub struct Cached {
     pub all: u64,
     /// The bytes that are dirty or under write-back.
     pub unwritten: u64,
+    pub dirty: u64,
 }
 
 /// The cached bytes of a range. Fails before Linux 6.5.
@@ -116,7 +128,7 @@ pub fn cached(file: i32, position: u64, len: u64) -> io::Result<Cached> {
     check(unsafe { libc::syscall(SYS_CACHESTAT, file, range.as_ptr(), pages.as_mut_ptr(), 0) as isize })?;
     let [all, dirty, writing, ..] = pages;
     let page_size = page_size();
-    Ok(Cached { all: all * page_size, unwritten: (dirty + writing) * page_size })
+    Ok(Cached { all: all * page_size, unwritten: (dirty + writing) * page_size, dirty: dirty * page_size })
 }
 
 /// Whether every page of a range is in the page cache, and filled. Unlike [`cached`], this works on any
@@ -161,6 +173,15 @@ pub fn start_write_back(file: i32, range: std::ops::Range<u64>) {
     let (from, len) = (range.start as libc::off64_t, (range.end - range.start) as libc::off64_t);
     // SAFETY: plain call without pointers.
     unsafe { libc::sync_file_range(file, from, len, libc::SYNC_FILE_RANGE_WRITE) };
+}
+
+/// Waits for the pages of a range that are under write-back. It reports a write error of the file, which a
+/// sync on this descriptor then no longer does.
+pub fn wait_for_write_back(file: i32, range: std::ops::Range<u64>) -> io::Result<()> {
+    let (from, len) = (range.start as libc::off64_t, (range.end - range.start) as libc::off64_t);
+    // SAFETY: plain call without pointers.
+    check(unsafe { libc::sync_file_range(file, from, len, libc::SYNC_FILE_RANGE_WAIT_BEFORE) as isize })
+        .map(drop)
 }
 
 /// Syncs the filesystem of an open file. Returns any write-back error that has not been reported yet.

@@ -161,7 +161,7 @@ impl TestMachine {
             b'R' => {
                 let (position, len) = range(&rest);
                 let token = self.token(Waiting::Reply(conn));
-                effects.push(Effect::Read { token, file: self.file.clone(), position, len });
+                effects.push(Effect::Read { token, file: self.file.clone(), position, len, is_bulk: true });
             }
             b'F' => {
                 let (position, len) = range(&rest);

@@ -677,10 +677,16 @@ static ROWS: &[Metric] = table! {
     meter("corelog.log:type=Log,name=RepairsPerSec", "logs", |v, out| one(out, sum(v, |core| core.report.faults.repairs)));
     /// Corrupt ranges in this broker's logs that cannot be read.
     gauge("corelog.log:type=Log,name=DamagedRanges", |v, out| one(out, v.partitions.iter().map(|p| p.holes).sum::<u64>())).of_partitions();
-    /// Bytes a second that background work may use on the log directory's device while producers write to it.
+    /// Bytes a second that the log directory's device completes while it is busy, as estimated from its latest write-back and cold reads. Background work gets the part that clients leave.
     gauge("corelog.log:type=DiskBudget,name=BackgroundBytesPerSec,logDirectory=*", |v, out| {
-        for (dir, rate) in v.facts.log_dirs.iter().zip(&v.cores[0].report.background_budgets) {
-            out(&[dir], (*rate).into());
+        for (dir, load) in v.facts.log_dirs.iter().zip(&v.cores[0].report.device_loads) {
+            out(&[dir], load.rate.into());
+        }
+    });
+    /// Bytes of write-back and cold reads that wait for room in the queue of the log directory's device.
+    gauge("corelog.log:type=DiskBudget,name=BacklogBytes,logDirectory=*", |v, out| {
+        for (dir, load) in v.facts.log_dirs.iter().zip(&v.cores[0].report.device_loads) {
+            out(&[dir], (load.write_bytes + load.read_bytes).into());
         }
     });
     /// Bytes that scrubbing has read.

@@ -50,6 +50,7 @@ fn finish_log(disk: &dyn Disk, work: &Finish) -> io::Result<()> {
         // The file was truncated from outside, which `jobs::missing` handles.
         return Err(ErrorKind::NotFound.into());
     }
+    log.wait_for_write_back();
     let needs_truncation = len > work.log_len;
     if needs_truncation {
         log.set_len(work.log_len)?;

@@ -125,6 +125,8 @@ pub enum Effect {
         file: FileRef,
         position: u64,
         len: u32,
+        /// No acknowledgement waits for it, so it may wait for room in the disk's queue.
+        is_bulk: bool,
     },
     /// Finds out which ranges (file, position, length) `SendFile` could send without waiting; completes with
     /// `CacheChecked`.

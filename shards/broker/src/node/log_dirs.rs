@@ -26,7 +26,6 @@ struct Dir {
     condition: Condition,
     /// The bytes that this core may still preallocate.
     spare_bytes: u64,
-    unreported_bytes: u64,
     report_at: Mono,
 }
 
@@ -68,15 +67,15 @@ impl LogDirs {
         *before != Condition::Failed && std::mem::replace(before, condition) != condition
     }
 
-    /// Counts appended bytes. Returns those since the last report if another is due.
+    /// Whether the disk's budget is to be notified of an append.
     #[inline]
-    pub(super) fn count_appended(&mut self, now: Mono, dir: u16, bytes: u64) -> Option<u64> {
-        let dir = &mut self.dirs[usize::from(dir)];
-        dir.unreported_bytes += bytes;
-        (dir.report_at <= now).then(|| {
-            dir.report_at = now.after_ms(REPORT_INTERVAL_MS);
-            std::mem::take(&mut dir.unreported_bytes)
-        })
+    pub(super) fn is_report_due(&mut self, now: Mono, dir: u16) -> bool {
+        let report_at = &mut self.dirs[usize::from(dir)].report_at;
+        let is_due = *report_at <= now;
+        if is_due {
+            *report_at = now.after_ms(REPORT_INTERVAL_MS);
+        }
+        is_due
     }
 
     /// This core's remaining preallocation budget in the log dir.

@@ -340,7 +340,7 @@ impl Partitions {
             Step::Done(response) => return Some(response),
             Step::Read(search, ReadRequest { file, position, len }) => {
                 let token = self.begin(node, key, Operation::Search(requester, search));
-                effects.push(Effect::Read { token, file, position, len });
+                effects.push(Effect::Read { token, file, position, len, is_bulk: false });
             }
             Step::Find(search, find) => {
                 let token = self.begin(node, key, Operation::Search(requester, search));

@@ -95,6 +95,13 @@ impl Partitions {
         }
     }
 
+    /// A client waits for this log's file work, which may be queued after the roll of any log.
+    pub(super) fn hurry_file_work(&self, node: &Node, key: PartitionKey) {
+        if let Some(dir) = self.dir_of_log(key) {
+            node.disk_budget(dir).hurry();
+        }
+    }
+
     pub fn on_appended(
         &mut self,
         now: Now,
@@ -125,7 +132,7 @@ impl Partitions {
             counts.messages_in += (partition.log.end().0 - end.0) as u64;
         }
         if result.is_ok() && !partition.isr.is_out_of_sync {
-            node.on_appended(now.mono, partition.dir, size);
+            node.on_appended(now.mono, partition.dir, partition.log.config(), size);
         }
         partition.fire(&mut self.fired);
         if partition.has_queued() && !std::mem::replace(&mut partition.dirty, true) {
@@ -196,6 +203,9 @@ impl Partitions {
             effects.push(Effect::Sync { token, file: std::sync::Arc::clone(file) });
             return;
         }
+        if !self.idle.is_syncing(key) {
+            self.hurry_file_work(node, key);
+        }
         effects.dir_job(JobQueue::File, self.dir_of_log(key), move |disk| {
             let result = match perform::sync(disk, &plan) {
                 Err(error) if error.kind() == ErrorKind::NotFound => Err(IoFailure::NotFound),
@@ -240,14 +250,14 @@ impl Partitions {
                 self.retry_later(now, node, key, Retry::Sync(plan));
                 return self.step(node, key, effects);
             }
-            let awaited = (partition.safe_end() < partition.log.end()).then_some(DiskOperation::Sync);
+            let is_awaited = partition.safe_end() < partition.log.end() && !partition.isr.is_out_of_sync;
             let took = partition.on_synced(plan.upto, now, result, &mut self.responses);
             node.metrics.syncs.record(took.as_micros() as u64);
             // The event loop does not time the syncs that run as jobs.
             let began = Mono(now.mono.0.saturating_sub(took.as_nanos() as u64));
             node.maybe_record_stall(&StallKind::Disk(partition.dir, DiskOperation::Sync), began, now.mono);
-            if !partition.isr.is_out_of_sync {
-                node.on_disk_latency(partition.dir, Span::new(began, now.mono), awaited);
+            if is_awaited {
+                node.on_disk_latency(partition.dir, Span::new(began, now.mono), DiskOperation::Sync);
             }
             partition.fire(&mut self.fired);
             if let Err(failure) = result {
@@ -328,6 +338,7 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         let token = self.begin(node, key, Operation::Rollback(back.clone()));
+        self.hurry_file_work(node, key);
         effects.dir_job(queue, self.dir_of_log(key), move |disk| {
             JobResult::FileWork(token, io_result(perform::roll_back(disk, &back)))
         });

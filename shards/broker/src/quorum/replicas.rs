@@ -198,6 +198,7 @@ impl Quorum {
                     file: range.file,
                     position: range.position,
                     len: range.len,
+                    is_bulk: false,
                 });
             }
             Ok(Located::Lookup(mut lookup)) if reading.lookups < LOOKUPS_MAX => {

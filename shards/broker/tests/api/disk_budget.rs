@@ -1,13 +1,14 @@
-//! The budget for a disk's background work: what lowers it, and what waits for it.
+//! What waits for room on a disk, what never does, and how a slow disk is logged.
 
 use broker::machine::Machine;
-use broker::node::disk_budget::{Background, DiskBudget, RATE_INITIAL};
+use broker::node::disk_budget::{DeviceLoad, DiskBudget};
 use broker::timing::trace::{Delay, Span};
 use metadata::records::Record;
 use sim::assemble::Shape;
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
 use sim::rig::records::{broker, partition, uuid};
+use storage::Disk;
 
 use crate::compaction::{compacted, offsets, put};
 use crate::disk_faults::with_topic;
@@ -18,22 +19,21 @@ fn budget(rig: &Rig) -> &DiskBudget {
     &rig.running().identity.dirs[0].budget
 }
 
-fn congest(rig: &Rig, kind: Background) {
-    budget(rig).on_appended(rig.now().mono, 1);
-    budget(rig).charge(rig.now().mono, kind, 1 << 40);
+/// Producers write to the disk, and its gate has work for a minute.
+fn congest(rig: &Rig) {
+    budget(rig).on_appended(rig.now().mono);
+    budget(rig).set_load(DeviceLoad { wait_ms: 60_000, ..DeviceLoad::default() });
 }
 
-/// Advances time until `is_done`, and returns the milliseconds. If `is_congested`, producers write meanwhile
-/// and work of every kind keeps the budget used up, so that each step waits for a second.
+/// Advances time until `is_done`, and returns the milliseconds. If `is_congested`, each step of background
+/// work waits for a second.
 pub fn time_until(rig: &mut Rig, is_congested: bool, mut is_done: impl FnMut(&mut Rig) -> bool) -> u64 {
     for ms in (0..15_000).step_by(100) {
         if is_done(rig) {
             return ms;
         }
         if is_congested {
-            [Background::Move, Background::Compaction, Background::Tiering]
-                .into_iter()
-                .for_each(|kind| congest(rig, kind));
+            congest(rig);
         }
         rig.pass(100);
     }
@@ -41,50 +41,72 @@ pub fn time_until(rig: &mut Rig, is_congested: bool, mut is_done: impl FnMut(&mu
 }
 
 #[test]
-fn a_slow_sync_halves_the_budget_of_all_log_dirs_of_the_device() {
+fn an_append_makes_the_budget_apply_to_all_log_dirs_of_the_device() {
     let mut rig = Rig::shards_of(Shape { dirs: vec![0, 1], ..Shape::with(&[]) });
     rig.topic("t", 1, 1);
-    set(&mut rig, &[("flush.messages", "1")]);
     assert!(!budget(&rig).applies(rig.now().mono));
     rig.produce_sized("t", 0, 1);
-    rig.hold().syncs = true;
-    let sent = produce(&mut rig, 1, 1_000);
-    rig.pass(300);
-    assert_eq!(code(&mut rig, sent), None);
-    rig.release();
-    assert_eq!(code(&mut rig, sent), Some(0));
-    assert!(budget(&rig).applies(rig.now().mono));
-    assert_eq!(rig.lines("slow disk operation"), 1);
-    for dir in &rig.running().identity.dirs {
-        assert_eq!(dir.budget.rate() / 1_000_000, RATE_INITIAL / 2 / 1_000_000);
-    }
+    assert!(rig.running().identity.dirs.iter().all(|dir| dir.budget.applies(rig.now().mono)));
 }
 
 #[test]
-fn a_pause_of_the_host_during_a_sync_does_not_lower_the_budget() {
+fn a_slow_sync_is_logged_unless_the_host_has_paused() {
+    for is_paused in [false, true] {
+        let mut rig = with_topic(&[]);
+        set(&mut rig, &[("flush.messages", "1")]);
+        rig.produce_sized("t", 0, 1);
+        rig.hold().syncs = true;
+        let (sent, from) = (produce(&mut rig, 1, 1_000), rig.now().mono);
+        rig.pass(300);
+        let shards = (0..rig.running().shards()).filter_map(|core| rig.running().shard(core));
+        for shard in shards.filter(|_| is_paused) {
+            shard.on_delay(Span::new(from, rig.now().mono), Delay::Host);
+        }
+        assert_eq!(code(&mut rig, sent), None);
+        rig.release();
+        assert_eq!(code(&mut rig, sent), Some(0));
+        assert_eq!(rig.lines("slow disk operation"), usize::from(!is_paused));
+    }
+}
+
+/// The sync of a rolled segment is in flight.
+fn with_roll(flush_messages: &str) -> Rig {
     let mut rig = with_topic(&[]);
-    set(&mut rig, &[("flush.messages", "1")]);
+    set(&mut rig, &[("internal.segment.bytes", "400"), ("flush.messages", flush_messages)]);
+    rig.produce_sized("t", 0, 300);
+    rig.hold().jobs = true;
+    assert!(!budget(&rig).take_hurry());
+    let _ = produce(&mut rig, 1, 1_000);
+    rig.pass(10);
+    rig
+}
+
+#[test]
+fn the_sync_of_a_roll_leaves_the_gate_for_a_produce_or_a_deletion() {
+    assert!(budget(&with_roll("2")).take_hurry());
+    let mut rig = with_roll("1000");
+    assert!(!budget(&rig).take_hurry());
+    rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
+    assert!(budget(&rig).take_hurry());
+}
+
+#[test]
+fn a_checkpoint_syncs_only_the_files_that_have_changed() {
+    let mut rig = with_topic(&[]);
     rig.produce_sized("t", 0, 1);
-    rig.hold().syncs = true;
-    let (sent, from) = (produce(&mut rig, 1, 1_000), rig.now().mono);
-    rig.pass(300);
-    for shard in (0..rig.running().shards()).filter_map(|core| rig.running().shard(core)) {
-        shard.on_delay(Span::new(from, rig.now().mono), Delay::Host);
+    rig.pass(61_000);
+    // Writing any other of the four files now fails the log dir.
+    for name in
+        ["recovery-point-offset-checkpoint", "log-start-offset-checkpoint", "cleaner-offset-checkpoint"]
+    {
+        rig.disk().fail(Kind::Write, rig.path(&format!("{name}.tmp")), 0, Reason::Broken);
     }
-    assert_eq!(code(&mut rig, sent), None);
-    rig.release();
-    assert_eq!((code(&mut rig, sent), budget(&rig).rate()), (Some(0), RATE_INITIAL));
-    assert_eq!(rig.lines("slow disk operation"), 0);
-}
-
-#[test]
-fn an_append_that_blocks_its_shard_lowers_the_budget() {
-    let mut rig = with_topic(&[]);
-    let from = rig.now().mono;
-    rig.pass(300);
-    let (shard, dir) = (rig.running().shard(0).expect("it runs"), &rig.running().identity.dirs[0].path);
-    shard.on_delay(Span::new(from, rig.now().mono), Delay::Blocked(dir));
-    assert!(budget(&rig).rate() <= RATE_INITIAL / 2);
+    let read = |rig: &Rig| rig.disk().read_all(&rig.path("replication-offset-checkpoint"), 1000).unwrap();
+    let before = read(&rig);
+    rig.produce_sized("t", 0, 1);
+    rig.pass(6_000);
+    assert_ne!(read(&rig), before);
+    assert_eq!(rig.lines("log dir failed"), 0);
 }
 
 #[test]
@@ -105,18 +127,14 @@ fn a_slow_append_is_logged_without_a_request_once_in_ten_seconds() {
 }
 
 #[test]
-fn compaction_waits_for_the_budget_only_beyond_its_floor() {
-    let [idle, beside_others, congested] =
-        [None, Some(Background::Other), Some(Background::Compaction)].map(|kind| {
-            let mut rig = compacted(&[]);
-            (0..4).for_each(|value| put(&mut rig, "a", &value.to_string()));
-            rig.pass(14_000);
-            time_until(&mut rig, false, |rig| {
-                kind.into_iter().for_each(|kind| congest(rig, kind));
-                offsets(rig) == [2, 3]
-            })
-        });
-    assert!(beside_others == idle && congested >= idle + 900, "{idle}, {beside_others} and {congested} ms");
+fn compaction_waits_for_the_budget_and_completes() {
+    let [idle, congested] = [false, true].map(|is_congested| {
+        let mut rig = compacted(&[]);
+        (0..4).for_each(|value| put(&mut rig, "a", &value.to_string()));
+        rig.pass(14_000);
+        time_until(&mut rig, is_congested, |rig| offsets(rig) == [2, 3])
+    });
+    assert!(congested >= idle + 900, "{idle} and {congested} ms");
 }
 
 #[test]

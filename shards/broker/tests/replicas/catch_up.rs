@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use broker::node::disk_budget::Background;
+use broker::node::disk_budget::DeviceLoad;
 use metadata::records::Record;
 use protocol::BrokerEpoch;
 use protocol::client::fetch::{FetchRequest, ReplicaState};
@@ -54,13 +54,17 @@ fn a_replica_that_has_caught_up_does_not_wait_for_an_idle_fetch() {
 }
 
 fn make_busy(rig: &Rig) {
-    rig.running().identity.dirs[0].budget.on_appended(rig.now().mono, 1);
+    rig.running().identity.dirs[0].budget.on_appended(rig.now().mono);
 }
 
-/// Other catch-ups use up the budget of the broker's disk for a second.
+/// Each step of background work on the broker's disk waits for a second.
 pub fn congest(rig: &Rig) {
     make_busy(rig);
-    rig.running().identity.dirs[0].budget.charge(rig.now().mono, Background::CatchUp, 1 << 40);
+    rig.running().identity.dirs[0].budget.set_load(DeviceLoad { wait_ms: 1_000, ..DeviceLoad::default() });
+}
+
+pub fn decongest(rig: &Rig) {
+    rig.running().identity.dirs[0].budget.set_load(DeviceLoad::default());
 }
 
 /// Five batches to catch up on, one in each response. Other work has used up the budget of one broker's disk.
@@ -82,6 +86,7 @@ fn catch_up_waits_for_the_disk_budgets_of_the_leader_and_the_follower() {
     for side in [(|pair| &pair.one) as fn(&Pair) -> &Rig, |pair| &pair.two] {
         let mut pair = congested(side, "1");
         assert_eq!(log(&pair.two).len(), 140);
+        decongest(side(&pair));
         pair.agree_on("0@5 1@5 2@5 3@5 4@5");
     }
 }
@@ -90,6 +95,16 @@ fn catch_up_waits_for_the_disk_budgets_of_the_leader_and_the_follower() {
 fn catch_up_below_min_isr_waits_for_no_disk_budget() {
     for side in [(|pair| &pair.one) as fn(&Pair) -> &Rig, |pair| &pair.two] {
         assert_eq!(log(&congested(side, "2").two).len(), 350);
+    }
+}
+
+#[test]
+fn cold_reads_for_a_follower_may_wait_at_the_gate_only_if_no_acknowledgement_needs_them() {
+    for (min_isr, is_bulk) in [("1", true), ("2", false)] {
+        let mut pair = congested(|pair| &pair.two, min_isr);
+        let seen = pair.one.seen();
+        assert!(!seen.reads.is_empty());
+        assert_eq!(seen.bulk_reads_count > 0, is_bulk, "min.insync.replicas={min_isr}");
     }
 }
 

@@ -5,7 +5,7 @@ use protocol::client::fetch::FetchRequest;
 use protocol::records::BatchBuilder;
 use sim::assemble::Shape;
 
-use crate::catch_up::congest;
+use crate::catch_up::{congest, decongest};
 use crate::script::{Pair, code, isr, log, produce, send, write};
 
 fn names(request: &FetchRequest<'_>, partition: i32) -> bool {
@@ -162,6 +162,7 @@ fn a_heavy_replica_that_stays_behind_is_paced() {
     pair.delays = |_| false;
     pair.pass(900);
     assert!(log(&pair.two).len() < log(&pair.one).len());
+    decongest(&pair.two);
     commit(&mut pair, 1, 1, 0);
     pair.pass(200);
     commit(&mut pair, 0, 1, 0);

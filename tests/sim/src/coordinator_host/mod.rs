@@ -203,7 +203,13 @@ impl CoordinatorHost {
                 self.next += 1;
                 let token = Token::new(Issuer::Coordinator, self.next);
                 self.in_flight.insert(token, (key, Query::Load));
-                effects.push(Effect::Read { token, file: plan.file, position: plan.position, len: plan.len });
+                effects.push(Effect::Read {
+                    token,
+                    file: plan.file,
+                    position: plan.position,
+                    len: plan.len,
+                    is_bulk: false,
+                });
             }
             // Skips the corrupt record.
             None if row.error == ErrorCode::KafkaStorageError => self.loaded(key, &[], effects),

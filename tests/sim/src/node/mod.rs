@@ -139,6 +139,8 @@ pub struct Seen {
     pub errors: Vec<&'static str>,
     /// The size of each file read.
     pub reads: Vec<u32>,
+    /// Those that may wait at a gate.
+    pub bulk_reads_count: usize,
     /// The position and length of each preallocation.
     pub allocated: Vec<(u64, u64)>,
     /// How many messages cores have sent to one another.
@@ -589,9 +591,10 @@ impl RunningNode {
                 self.write_out(queue, core, appends, events);
                 self.file_soon(queue, core, FileOp::Sync(token, file));
             }
-            Effect::Read { token, file, position, len } => {
+            Effect::Read { token, file, position, len, is_bulk } => {
                 self.write_out(queue, core, appends, events);
                 self.seen.reads.push(len);
+                self.seen.bulk_reads_count += usize::from(is_bulk);
                 self.file_soon(queue, core, FileOp::Read(token, file, position, len));
             }
             Effect::CheckCache { token, ranges } => {

@@ -122,7 +122,7 @@ impl ColdRange {
     }
 
     /// Issues the next read, of at most `most` bytes. Returns its length.
-    pub fn request_next(&mut self, token: Token, most: u32, effects: &mut Effects) -> u32 {
+    pub fn request_next(&mut self, token: Token, most: u32, is_bulk: bool, effects: &mut Effects) -> u32 {
         let len = (self.end - self.requested).min(u64::from(most)) as u32;
         let position = self.requested;
         self.requested += u64::from(len);
@@ -130,7 +130,7 @@ impl ColdRange {
         // that header also locates the start of the next fetch.
         let lookahead = HEADER_BYTES as u32;
         let file = self.file.clone().expect("an in-memory range needs no reads");
-        effects.push(Effect::Read { token, file, position, len: len + lookahead });
+        effects.push(Effect::Read { token, file, position, len: len + lookahead, is_bulk });
         self.pieces.push_back((token, Piece::InFlight(len)));
         len
     }

@@ -440,6 +440,7 @@ fn check_cache_or_read(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 #[inline(never)]
 fn read_cold(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     let (mut left, mut in_flight) = (cx.waiting.cold.piece(0), 0);
+    let is_bulk = fetch.is_bulk();
     for entry in &mut fetch.entries {
         if left == 0 || in_flight == READS_MAX {
             break;
@@ -449,7 +450,7 @@ fn read_cold(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
         };
         let token = cx.node.token(Issuer::Request);
         cx.waiting.own(token, cx.request);
-        let requested = range.request_next(token, left, cx.effects);
+        let requested = range.request_next(token, left, is_bulk, cx.effects);
         cx.waiting.cold.take(requested);
         fetch.held += requested;
         left -= requested;

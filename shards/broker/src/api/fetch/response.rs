@@ -36,7 +36,9 @@ pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
     let mut throttle_ms = cx.client.throttle_ms();
     let window = if cx.client.window.is_some() { pipeline::on_response(cx, fetch) as i32 } else { 0 };
     if fetch.is_from_follower() {
-        throttle_ms = throttle_ms.max(charge_cold_reads(cx, fetch));
+        if fetch.is_catch_up {
+            throttle_ms = throttle_ms.max(charge_cold_reads(cx, fetch));
+        }
         let throttled =
             fetch.entries.iter().filter(|entry| entry.result.as_ref().is_some_and(|it| it.is_throttled));
         cx.partitions.replication.throttles.record(
@@ -66,7 +68,7 @@ pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
     let cold = ranges.cold.into_iter().map(|(at, range)| (at - from, Source::Cold(range)));
     let mut parts: VecDeque<(usize, Source)> = files.chain(cold).collect();
     parts.make_contiguous().sort_by_key(|(at, _)| *at);
-    let stream = Stream::new(fetch.head, text, parts);
+    let stream = Stream::new(fetch.head, text, parts, fetch.is_bulk());
     cx.waiting.cold.release(std::mem::take(&mut fetch.held));
     cx.waiting.cold.take(stream.held());
     stream::resume(cx, stream)
@@ -121,14 +123,12 @@ fn update_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 /// partitions of its connection.
 fn charge_cold_reads(cx: &Cx<'_>, fetch: &FetchWait) -> i32 {
     let now = cx.now.mono;
-    let kind = if fetch.is_catch_up { Background::CatchUp } else { Background::Other };
     let charged = fetch.entries.iter().filter_map(|entry| {
         let plan = entry.result.as_ref()?.plan.as_ref().filter(|plan| !plan.resident)?;
         let dir = cx.partitions.dir_of(plan.file.path().parent()?);
-        Some(cx.node.charge_background(now, dir, kind, u64::from(entry.granted)))
+        Some(cx.node.charge_background(now, dir, Background::CatchUp, u64::from(entry.granted)))
     });
-    let allowed_at = charged.max().filter(|_| fetch.is_catch_up);
-    allowed_at.map_or(0, |at| at.since(now).as_millis() as i32)
+    charged.max().map_or(0, |at| at.since(now).as_millis() as i32)
 }
 
 fn put_body(

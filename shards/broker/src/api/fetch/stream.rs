@@ -134,16 +134,32 @@ pub struct Stream {
     /// The bytes of read-ahead, and the bytes queued in the I/O layer.
     ahead: u32,
     unsent: u32,
+    is_bulk: bool,
 }
 
 impl Stream {
     /// `text` is the encoded response without its records.
     #[must_use]
-    pub fn new(head: RequestHead, text: Vec<u8>, parts: VecDeque<(usize, Source)>) -> Box<Self> {
+    pub fn new(
+        head: RequestHead,
+        text: Vec<u8>,
+        parts: VecDeque<(usize, Source)>,
+        is_bulk: bool,
+    ) -> Box<Self> {
         let held =
             |part: &(usize, Source)| if let (_, Source::Cold(range)) = part { range.held() } else { 0 };
         let ahead = parts.iter().map(held).sum();
-        Box::new(Self { head, text, text_sent: 0, parts, requested: 0, reading: 0, ahead, unsent: 0 })
+        Box::new(Self {
+            head,
+            text,
+            text_sent: 0,
+            parts,
+            requested: 0,
+            reading: 0,
+            ahead,
+            unsent: 0,
+            is_bulk,
+        })
     }
 
     /// The partition whose records must be read before more can be sent.
@@ -269,7 +285,7 @@ fn read_ahead(cx: &mut Cx<'_>, stream: &mut Stream) {
                 }
                 let token = cx.node.token(Issuer::Request);
                 cx.waiting.own(token, cx.request);
-                let requested = range.request_next(token, most, cx.effects);
+                let requested = range.request_next(token, most, stream.is_bulk, cx.effects);
                 cx.waiting.cold.take(requested);
                 stream.ahead += requested;
                 stream.reading += 1;

@@ -365,6 +365,12 @@ impl FetchWait {
         matches!(self.by, FetchedBy::Follower(_))
     }
 
+    /// Whether no acknowledgement can wait for it, as one does for an in-sync follower.
+    #[must_use]
+    pub fn is_bulk(&self) -> bool {
+        self.is_catch_up || !self.is_from_follower()
+    }
+
     /// Whether a cold read or a check of the page cache is in flight.
     #[must_use]
     pub fn awaits_disk(&self) -> bool {

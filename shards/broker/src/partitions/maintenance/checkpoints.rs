@@ -298,6 +298,9 @@ impl Dirs {
         files.dirty = false;
         files.waiters_in_flight = std::mem::take(&mut files.waiters);
         let is_awaited = !files.waiters_in_flight.is_empty();
+        if is_awaited {
+            node.disk_budget(dir).hurry();
+        }
         let table = std::mem::take(&mut files.table);
         let path = self.identity.dirs[usize::from(dir)].path.clone();
         let unsynced = std::mem::take(&mut files.unsynced);
