@@ -151,7 +151,7 @@ crate_test() {
   cargo_test -p "$crate" -p corelog "${targets[@]}" "$@"
 }
 it() {
-  want weed "${KERBEROS[@]}"
+  want weed mkfs.ext4 mkfs.xfs "${KERBEROS[@]}"
   if [ -z "${CLUSTER_FULL:-}" ]; then
     has "$*" -- || set -- "$@" --
     set -- "$@" --skip full::

@@ -34,3 +34,4 @@ mod storage_tool;
 mod tiered;
 mod tools;
 mod transactions;
+mod volume;
