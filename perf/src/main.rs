@@ -613,7 +613,8 @@ fn failover(options: &Options<'_>) -> io::Result<()> {
 fn background(options: &Options<'_>) -> io::Result<()> {
     let run = trouble::background::Run {
         setup: options.setup()?,
-        rows: options.rows(&trouble::background::ROWS, trouble::background::Row::name)?,
+        baseline: options.baseline_with(baseline::COLD_READS, 300.0)?,
+        rows: options.rows(&trouble::background::rows(), trouble::background::Row::name)?,
         rounds: options.positive("--rounds", 3)?,
         quiet_seconds: options.positive("--seconds", 5.0)?,
         mib: options.positive("--mib", 1024)?,
