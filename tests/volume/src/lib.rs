@@ -141,8 +141,8 @@ impl Volume {
         self.shared.lock().limits = limits;
     }
 
-    /// Fails each write that contains `marker` with EIO, until the next call. A marker in a file's data spares
-    /// the journal, whose failure would stop the whole file system.
+    /// Fails each write that contains `marker` with EIO, until the next call. A marker in a file's data
+    /// spares the journal, whose failure would stop the whole file system.
     pub fn fail_writes(&self, marker: Option<&[u8]>) {
         self.shared.lock().failing_marker = marker.map(<[u8]>::to_vec);
     }
