@@ -125,7 +125,7 @@ impl Gate {
         if !self.applies(began) {
             return;
         }
-        let mut keys = self.update(|state, _| state.queue.expedite(only));
+        let mut keys = self.update(|state, now| state.queue.expedite(now, only));
         while self.update(|state, now| {
             while keys.pop_if(|key| !state.queue.is_awaited(*key)).is_some() {}
             let is_stalled = state.written_at.max(began).after_ms(STALL_MS) <= now;

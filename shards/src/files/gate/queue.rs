@@ -25,10 +25,13 @@ const FILE_RUN_BYTES: u64 = 16 << 20;
 const DIRECTION_RUN_BYTES: u64 = 4 << 20;
 /// While a sync waits, write-back has this many runs for each one of reads.
 const AWAITED_RUNS_COUNT: u64 = 8;
+/// Until a backlog has lasted this long, one chunk passes at a time. A volume with saved capacity looks fast,
+/// and a window that has grown meanwhile would be a long queue once that is spent.
+const BEHIND_MS: i64 = 30;
 const AGE_MS: i64 = 10_000;
 /// This much later than [`AGE_MS`], Linux's flusher has taken the file.
 const FLUSHER_MS: i64 = 20_000;
-/// Background work keeps a backlog of a quarter of a second, up to this, so that the device never idles.
+/// Background work keeps a backlog of a window and a tenth of a second, up to this, so no device idles.
 const SLACK_BYTES_MAX: u64 = 32 << 20;
 
 /// Identifies a file, also when a job opens it again.
@@ -41,6 +44,7 @@ pub struct Queue<F, R> {
     files: Map<FileKey, Dirty<F>>,
     /// The first has its turn. Those that a sync waits for come first.
     ready: VecDeque<FileKey>,
+    ready_since: Mono,
     /// Every file once, with the time from which all of it may become due.
     aging: VecDeque<(Mono, FileKey)>,
     backlog_bytes: u64,
@@ -77,6 +81,7 @@ impl<F, R> Default for Queue<F, R> {
             window: Window::default(),
             files: Map::default(),
             ready: VecDeque::new(),
+            ready_since: Mono(0),
             aging: VecDeque::new(),
             backlog_bytes: 0,
             file_run_bytes: 0,
@@ -105,15 +110,15 @@ impl<F, R> Queue<F, R> {
         dirty.awaited_end = dirty.awaited_end.min(end);
         dirty.end = end;
         self.backlog_bytes += dirty.due_end - dirty.from;
-        self.make_due(key, end - end % CHUNK_BYTES);
+        self.make_due(now, key, end - end % CHUNK_BYTES);
     }
 
     /// Makes all of a file due, or of every file, before any other write-back. Returns the files to wait for.
-    pub fn expedite(&mut self, only: Option<FileKey>) -> Vec<FileKey> {
+    pub fn expedite(&mut self, now: Mono, only: Option<FileKey>) -> Vec<FileKey> {
         let mut keys = only.map_or_else(|| Vec::from_iter(self.files.keys().copied()), |key| vec![key]);
         keys.retain(|key| self.files.contains_key(key));
         for key in &keys {
-            self.make_due(*key, u64::MAX);
+            self.make_due(now, *key, u64::MAX);
             self.files.entry(*key).and_modify(|dirty| dirty.awaited_end = dirty.due_end);
         }
         self.ready.make_contiguous().sort_by_key(|key| (Some(*key) != only, !self.files[key].is_awaited()));
@@ -142,7 +147,16 @@ impl<F, R> Queue<F, R> {
     /// The size of the piece that may be written back now.
     pub fn write_size(&self, now: Mono) -> Option<u64> {
         let dirty = &self.files[self.ready.front()?];
-        let size = (dirty.due_end - dirty.from).min(self.window.write_size_max(now));
+        let is_behind = self.ready_since.after_ms(BEHIND_MS) <= now || self.window.is_queue_foreign();
+        let size_max = if is_behind || dirty.is_awaited() {
+            // The device works on two pieces while the third is on its way.
+            self.window.write_size_max(now, 3)
+        } else if self.window.has_write() {
+            return None;
+        } else {
+            self.window.write_size_max(now, 1).min(CHUNK_BYTES)
+        };
+        let size = size_max.min(dirty.due_end - dirty.from);
         self.may_begin(now, Direction::Write, size, !self.reads.is_empty()).then_some(size)
     }
 
@@ -170,7 +184,8 @@ impl<F, R> Queue<F, R> {
 
     pub fn load(&self) -> DeviceLoad {
         let rate = self.window.rate().max(1);
-        let excess_bytes = self.backlog_bytes.saturating_sub(SLACK_BYTES_MAX.min(rate / 4));
+        let slack_bytes = self.window.bytes() + SLACK_BYTES_MAX.min(rate / 10);
+        let excess_bytes = self.backlog_bytes.saturating_sub(slack_bytes);
         DeviceLoad {
             rate,
             write_bytes: self.backlog_bytes,
@@ -180,12 +195,15 @@ impl<F, R> Queue<F, R> {
     }
 
     /// A file that has been closed meanwhile is left to its sync, or to the kernel.
-    fn make_due(&mut self, key: FileKey, end: u64) {
+    fn make_due(&mut self, now: Mono, key: FileKey, end: u64) {
         let dirty = self.files.get_mut(&key).expect("the file is known");
         let due_end = end.clamp(dirty.due_end, dirty.end);
         if dirty.kept.is_none() && dirty.from < due_end {
             let Some(file) = dirty.file.upgrade() else { return };
             dirty.kept = Some(file);
+            if self.ready.is_empty() {
+                self.ready_since = now;
+            }
             self.ready.push_back(key);
         }
         self.backlog_bytes += due_end - dirty.due_end;
@@ -200,7 +218,7 @@ impl<F, R> Queue<F, R> {
             }
             self.aging.pop_front();
             if is_idle {
-                self.make_due(key, u64::MAX);
+                self.make_due(now, key, u64::MAX);
             }
             if self.files[&key].kept.is_some() {
                 self.aging.push_back((now.after_ms(AGE_MS), key));

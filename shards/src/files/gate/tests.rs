@@ -194,6 +194,14 @@ fn a_rebuild_gets_the_capacity_that_producers_leave() {
 }
 
 #[test]
+fn a_rebuild_keeps_a_share_beside_another_writer() {
+    let mut bench = Bench { produce_mb: 1, copy_at: Some(Mono(0)), ..Bench::new(SHARED) };
+    bench.run(6000);
+    let outcome = bench.run(10_000);
+    assert!(outcome.copied_mb >= 45, "{outcome:?}");
+}
+
+#[test]
 fn a_fast_device_that_keeps_up_takes_about_one_piece_for_a_mebibyte() {
     let outcome = Bench { produce_mb: 100, ..Bench::new(FAST) }.settled();
     assert!(outcome.written_mb >= 99 && outcome.pieces_count <= 6 * 105, "{outcome:?}");
@@ -207,7 +215,7 @@ fn a_burst_on_a_volume_with_saved_capacity_leaves_the_queue_short() {
         bench.run(3000);
         bench.produce_mb = 240;
         let outcome = bench.run(1000);
-        assert!(outcome.written_mb >= 120 && outcome.queue_p99_ms <= 25, "{outcome:?}");
+        assert!(outcome.written_mb >= 120 && outcome.queue_p99_ms <= 10, "{outcome:?}");
     }
 }
 
@@ -280,12 +288,14 @@ fn full_mebibytes_pass_at_once_and_the_rest_after_ten_seconds_without_its_last_p
 fn files_take_turns_but_one_that_a_sync_waits_for_goes_first() {
     let mut bench = Bench::new(FAST);
     (0..3).for_each(|index| bench.append(index, 20 * MIB + GRAIN_BYTES));
-    assert_eq!(bench.queue.expedite(Some(FileKey(2))), [FileKey(2)]);
-    assert!(bench.queue.is_awaited(FileKey(2)) && bench.queue.expedite(Some(FileKey(7))).is_empty());
+    assert_eq!(bench.queue.expedite(bench.now, Some(FileKey(2))), [FileKey(2)]);
+    assert!(
+        bench.queue.is_awaited(FileKey(2)) && bench.queue.expedite(bench.now, Some(FileKey(7))).is_empty()
+    );
     let turns = [(2, 0, 20_544), (0, 0, 16_384), (1, 0, 16_384), (0, 16_384, 20_480), (1, 16_384, 20_480)];
     assert_eq!(drain(&mut bench), turns);
     assert!(!bench.queue.is_awaited(FileKey(2)));
-    assert_eq!(bench.queue.expedite(None).len(), 3);
+    assert_eq!(bench.queue.expedite(bench.now, None).len(), 3);
     assert_eq!(drain(&mut bench).len(), 2);
 }
 

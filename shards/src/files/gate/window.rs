@@ -1,8 +1,9 @@
 //! How many bytes a gate keeps in flight on its device: as few as keep the device busy.
 //!
 //! Now and then the window drains, and one small piece goes alone. The latency of this *probe* is that of the
-//! device, and of any queue that is not ours. The window is what the device completes in twice that time. So
-//! a fast or a far device gets a large window, and beside another writer we get about half of the queue.
+//! device, and of any queue that is not ours. The window is what the device completes in twice that time,
+//! with the transfer counted once. So a fast or a far device gets a large window, and beside another writer
+//! we get about half of the queue.
 //!
 //! This module reads no clock and performs no I/O. Invariants:
 //! - the window is between [`BYTES_MIN`] and [`BYTES_MAX`], and an empty one admits a piece of any size;
@@ -68,6 +69,10 @@ impl Default for Window {
 }
 
 impl Window {
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
     pub fn rate(&self) -> u64 {
         self.rate
     }
@@ -83,12 +88,14 @@ impl Window {
         oldest.is_some_and(|ticket| ticket.began.after_ms(OVERDUE_MS) <= now)
     }
 
-    /// The largest piece to write back now. With three in flight, the device works on two of them while the
-    /// third is on its way.
-    pub fn write_size_max(&self, now: Mono) -> u64 {
-        let count =
-            if self.is_probe_due(now, Direction::Write) { 1 } else { self.bytes / 3 / PIECE_BYTES_MIN };
-        count.max(1) * PIECE_BYTES_MIN
+    pub fn has_write(&self) -> bool {
+        self.in_flight.iter().any(|ticket| ticket.direction == Direction::Write)
+    }
+
+    /// The largest piece to write back now, if `count` are to be in flight.
+    pub fn write_size_max(&self, now: Mono, count: u64) -> u64 {
+        let size = if self.is_probe_due(now, Direction::Write) { 0 } else { self.bytes / count };
+        (size - size % PIECE_BYTES_MIN).max(PIECE_BYTES_MIN)
     }
 
     pub fn has_room(&self, now: Mono, direction: Direction, size: u64) -> bool {
@@ -127,7 +134,8 @@ impl Window {
             probe.latency_ns = took_ns;
             probe.schedule();
         }
-        let target_ns = TARGET_NS_MIN.max(2 * probe.latency_ns);
+        let transfer_ns = (PIECE_BYTES_MIN * 1_000_000_000 / self.rate.max(1)).min(probe.latency_ns);
+        let target_ns = TARGET_NS_MIN.max(2 * probe.latency_ns - transfer_ns);
         // Another writer has come or gone, or the probe was an outlier.
         let has_fallen = took_ns < probe.latency_ns / 2;
         if has_fallen || took_ns > 2 * target_ns {
