@@ -46,7 +46,7 @@ pub(super) fn segment(
         // The markers of a segment that was emptied still decide about the records before it.
         let aborted = read_txnindex(disk, files, base, next_base.unwrap_or(base))?.unwrap_or_default();
         let segment = LoadedSegment::new(base, tip, modified, aborted);
-        return Ok(nothing.then_some(Opened { segment, end: base, rebuilt: false, replay_batches: None }));
+        return Ok(nothing.then_some(Opened::unchecked(base, segment)));
     }
     let (Some(index), Some(times)) = (index, times) else { return Ok(None) };
     let mut tip =
@@ -83,12 +83,13 @@ pub(super) fn segment(
         tip.first_timestamp = first_timestamp(&mut walk)?;
     }
     let Some(aborted) = read_txnindex(disk, files, base, end)? else { return Ok(None) };
-    Ok(Some(Opened {
-        segment: LoadedSegment::new(base, tip, modified, aborted),
-        end,
-        rebuilt: false,
-        replay_batches: None,
-    }))
+    Ok(Some(Opened::unchecked(end, LoadedSegment::new(base, tip, modified, aborted))))
+}
+
+impl Opened {
+    pub(super) fn unchecked(end: Offset, segment: LoadedSegment) -> Self {
+        Self { segment, end, rebuilt: false, is_checked: false, replay_batches: None }
+    }
 }
 
 struct IndexSummary<E> {

@@ -328,12 +328,7 @@ fn open(
         files = Files::list(disk, dir)?;
         let fresh = Loaded::empty(dir.to_owned(), log_start, &options.config, options.now).segments;
         segments = Segments::default();
-        segments.loaded.extend(fresh.into_iter().map(|segment| Opened {
-            end: segment.base,
-            segment,
-            rebuilt: false,
-            replay_batches: None,
-        }));
+        segments.loaded.extend(fresh.into_iter().map(|it| Opened::unchecked(it.base, it)));
         end = log_start;
         report.restarted = true;
     }
@@ -476,6 +471,8 @@ pub(super) struct Opened {
     pub end: Offset,
     /// The indexes were rebuilt, and `aborted` has yet to be computed.
     pub rebuilt: bool,
+    /// Whether this startup has checked its CRCs.
+    pub is_checked: bool,
     /// All batches of the segment, if its recovery has cached them.
     pub replay_batches: Option<Vec<recover::ReplayBatch>>,
 }

@@ -170,8 +170,8 @@ pub(super) fn segment(
         written => written?,
     }
     let segment = LoadedSegment::new(base, rebuilt.tip, modified, Vec::new());
-    let opened =
-        Opened { segment, end, rebuilt: true, replay_batches: replay_batches.filter(|_| holes.is_empty()) };
+    let replay_batches = replay_batches.filter(|_| holes.is_empty());
+    let opened = Opened { segment, end, rebuilt: true, is_checked: true, replay_batches };
     Ok(Recovered { opened, truncated_bytes, torn: torn && truncated_bytes > 0, holes })
 }
 
@@ -248,7 +248,9 @@ pub(super) fn walk_headers(
     let file = disk.open(&names::segment_path(dir, base, names::LOG), OpenMode::Read)?;
     let mut walk = Walk::new(&*file, 0, len.into());
     loop {
-        while pass_hole(&mut walk, base, holes) {}
+        while let Some(hole_end) = pass_hole(&mut walk, base, holes) {
+            next = next.max(hole_end);
+        }
         let at = walk.position();
         let is_valid =
             |it: &Header, bytes| first_offset(it) >= next && it.last < end && it.crc_matches(bytes);
@@ -268,13 +270,13 @@ pub(super) fn walk_headers(
     }
 }
 
-/// Skips the hole at the scan's position in the segment at `base`. Returns whether there was one.
-pub(super) fn pass_hole(walk: &mut Walk<'_>, base: Offset, holes: &[Hole]) -> bool {
+/// Skips the hole at the scan's position in the segment at `base`. Returns its end, if there was one.
+pub(super) fn pass_hole(walk: &mut Walk<'_>, base: Offset, holes: &[Hole]) -> Option<Offset> {
     let at = walk.position();
     let hole = holes.iter().find(|hole| hole.segment == base && u64::from(hole.position) == at);
-    let Some(hole) = hole.filter(|hole| hole.has_bytes()) else { return false };
+    let hole = hole.filter(|hole| hole.has_bytes())?;
     walk.seek(u64::from(hole.position_end));
-    true
+    Some(hole.end)
 }
 
 /// In formats 0 and 1 the header has only the last offset.

@@ -14,7 +14,7 @@
 //! producer that wrote within a day.
 //!
 //! If the scan stops early (the limit, corruption, a wrong index), a retry of a batch that was not found gets
-//! OUT_OF_ORDER_SEQUENCE_NUMBER, as in Kafka. As in the replay, CRCs are not checked.
+//! OUT_OF_ORDER_SEQUENCE_NUMBER, as in Kafka. This scan checks no CRCs.
 //!
 //! Invariant: a batch is restored only if it has the producer's epoch and its sequence directly precedes the
 //! oldest known batch.
@@ -170,7 +170,7 @@ impl<'p> Search<'p> {
             if self.read + walk.read_bytes() > READ_BYTES_MAX {
                 return Ok(None);
             }
-            if pass_hole(walk, base, holes) {
+            if pass_hole(walk, base, holes).is_some() {
                 continue;
             }
             match walk.next_header()? {

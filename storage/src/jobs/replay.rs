@@ -175,7 +175,8 @@ fn replay(
             replay_batches.iter().for_each(apply);
             Vec::new()
         } else {
-            walk_headers(disk, &files.dir, base..opened.end, size, holes, true, |at, header, bytes| {
+            let checks_crc = !opened.is_checked;
+            walk_headers(disk, &files.dir, base..opened.end, size, holes, checks_crc, |at, header, bytes| {
                 ReplayBatch::of(at, header, bytes).iter().for_each(&mut apply);
             })?
         };

@@ -117,8 +117,8 @@ impl Log {
     #[must_use]
     #[inline]
     pub fn may_hide_marker(&self, offsets: Range<Offset>) -> bool {
-        self.unsure_from.is_some_and(|from| from < offsets.end)
-            && self.awaited_holes().any(|hole| offsets.start < hole.from)
+        let Some((from, end)) = self.unsure else { return false };
+        from < offsets.end && self.awaited_holes().any(|hole| offsets.start < hole.from && hole.from < end)
     }
 
     /// The end of the holes at the local log start offset whose files are absent or empty.

@@ -176,8 +176,11 @@ pub struct Log {
     may_have_stale_epoch: bool,
     holes: Vec<Hole>,
     lost_holes: Vec<Hole>,
-    /// See [`Loaded::unsure_from`]. A hole that is found later hides nothing: its aborts are in memory.
-    unsure_from: Option<Offset>,
+    /// From [`Loaded::unsure_from`] to the end of the holes of that time. One that is found later hides
+    /// nothing: its aborts are in memory.
+    unsure: Option<(Offset, Offset)>,
+    /// The highest [`Log::removed_end`] that a repair has seen. Its first refill erases that sign.
+    freed_end: Option<Offset>,
     /// A job compares the files with the segments, so none may be replaced.
     is_checking_files: bool,
     /// A repair writes new segments, under the names that the cleaner would use.
@@ -236,9 +239,10 @@ impl Log {
             epochs,
             epochs_enqueued,
             may_have_stale_epoch: true,
+            unsure: loaded.unsure_from.zip(holes.last().map(|hole| hole.end)),
             holes,
             lost_holes: Vec::new(),
-            unsure_from: loaded.unsure_from,
+            freed_end: None,
             is_checking_files: false,
             is_repairing: false,
             ended_by_repair: None,

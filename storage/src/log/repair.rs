@@ -58,8 +58,8 @@ pub struct RepairPlan {
     /// The aborted transactions whose markers are known to be in `segments`.
     pub(crate) aborted: Vec<AbortedTxn>,
     pub(crate) modified: Timestamp,
-    /// The hole may be an operator's way to free the disk.
-    pub(crate) was_freed: bool,
+    /// If the hole may be an operator's way to free the disk, the estimated size of all that was removed.
+    pub(crate) freed_bytes: Option<u64>,
 }
 
 /// The finished work of a repair.
@@ -126,6 +126,7 @@ impl Log {
     /// finished; rolls the active one if it is among them.
     pub fn plan_repair(&mut self, now: Now, hole: Hole, refill: Refill, first: Offset) -> Option<RepairPlan> {
         assert!(self.is_repairing, "the cleaner would write the same files");
+        self.freed_end = self.freed_end.max(self.removed_end());
         let is_whole = refill == Refill::Whole;
         let last =
             self.segment_index(if is_whole { first.plus(-1).max(hole.segment) } else { hole.segment })?;
@@ -159,17 +160,16 @@ impl Log {
             previous: if is_inserted { Some(at) } else { at.checked_sub(1) }.map(|at| self.source(at)),
             aborted: aborted.filter(|txn| txn.last >= base).copied().collect(),
             modified: self.segments[last].modified,
-            was_freed: !self.config.has_live_start && !hole.has_bytes() && self.is_trimmed(),
+            freed_bytes: self.freed_bytes(&hole),
         })
     }
 
-    /// Whether the oldest segment files were removed. Once the first is refilled, only the extent of the loss
-    /// shows that: it is two average segments or more.
-    fn is_trimmed(&self) -> bool {
-        let absent: i64 = self.holes.iter().filter(|it| !it.has_bytes()).map(|it| it.end.0 - it.from.0).sum();
-        let files_count = self.segments.iter().filter(|segment| segment.written.size > 0).count().max(1);
-        let present = self.end.0 - self.segments[0].base.0 - absent;
-        self.removed_end().is_some() || absent / 2 >= present / files_count as i64
+    fn freed_bytes(&self, hole: &Hole) -> Option<u64> {
+        let is_freed = |it: &&Hole| !it.has_bytes() && Some(it.end) <= self.freed_end;
+        let start = self.local_start();
+        let absent: i64 = self.holes.iter().filter(is_freed).map(|it| it.end.0 - it.from.max(start).0).sum();
+        let offset_bytes = self.size_bytes() / (self.end.0 - start.0 - absent).max(1) as u64;
+        (!self.config.has_live_start && is_freed(&hole)).then(|| offset_bytes.saturating_mul(absent as u64))
     }
 
     /// Carries the last corrections of producer state one segment further, or into the log's own state.
@@ -237,7 +237,7 @@ impl Log {
         self.swap(segments, &plan.old, now);
         holes.into_iter().for_each(|hole| _ = self.mark_hole(hole));
         self.ended_by_repair = None;
-        self.unsure_from.take_if(|_| self.holes.is_empty());
+        self.unsure.take_if(|_| self.holes.is_empty());
         self.cached_locations.clear();
         self.producers.forget_positions(plan.segments.clone());
         epochs.into_iter().filter(|it| it.start >= self.log_start).for_each(|it| self.epochs.insert(it));

@@ -145,6 +145,15 @@ fn a_hole_may_hide_only_the_markers_of_transactions_that_can_reach_it() {
         let mut log = recover(&disk);
         log.set_lost(log.holes().to_vec());
         assert_eq!(hidden(&log), [false; 4]);
+        let mut other = recover(&disk);
+        other.set_lost(other.holes().to_vec());
+        other.mark_hole(storage::log::Hole {
+            from: Offset(6),
+            end: Offset(7),
+            segment: Offset(6),
+            ..Default::default()
+        });
+        assert_eq!(hidden(&other), [false; 4], "a later hole hides nothing");
         log.set_lost(Vec::new());
         repair(&mut log, &disk, Refill::Partial, &copy).unwrap();
         assert_eq!(hidden(&log), [false; 4]);

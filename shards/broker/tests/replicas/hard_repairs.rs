@@ -13,14 +13,15 @@ use protocol::{LeaderEpoch, Offset, Rng, Timestamp};
 use sim::disk::Crash;
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
-use sim::rig::records::{config, partition, uuid};
+use sim::rig::records::{config, partition, partition_in, uuid};
 
 use crate::accidents::{described, errors, remove, restart, segment};
-use crate::repair::{LOST, REPAIRED};
+use crate::repair::{LOST, REPAIRED, WAITS};
 use crate::resigning::reported;
-use crate::script::{Pair, batches, fetch, isr, log, proposed, row, set, write};
+use crate::script::{Pair, batches, fenced, fetch, isr, log, proposed, row, set, write};
 
 const RESIGNS: &str = "the leader's repair keeps failing";
+const MOVES_START: &str = "a repair moves the log start";
 const SETTINGS: [(&str, &str); 3] = [
     ("log.cleaner.enable", "false"),
     ("log.retention.check.interval.ms", "1000"),
@@ -86,27 +87,60 @@ fn a_leader_takes_the_oldest_records_from_a_follower_whose_loss_ends_within_its_
     pair.agree_on("3@5 4@5 6@5 7@5");
 }
 
-/// Neither replica can supply the other's whole log.
-#[test]
-fn readers_wait_for_a_replica_with_a_part_of_the_hole_only_while_it_may_repair_its_own() {
-    let mut pair = compacted(&[&[0], &[1, 2], &[3, 5], &[6]], &[&[0], &[1], &[2], &[3, 5], &[6]]);
-    pair.apply(&[isr(&[1, 2])]);
-    lose(&mut pair.two, &[1]);
-    lose(&mut pair.one, &[1]);
-    pair.pass(6_000);
-    assert_eq!((errors(&mut pair.one, [1]), pair.one.lines(LOST)), ([56], 0));
-    pair.pass(20_000);
+/// Broker 1 has a hole at offset 1, and waits for broker 2 until it is the only replica.
+fn check_wait_and_way_out(pair: &mut Pair) {
+    pair.pass(45_000);
+    assert_eq!((errors(&mut pair.one, [1]), [WAITS, LOST].map(|it| pair.one.lines(it))), ([56], [1, 0]));
+    assert!(batches(&log(&pair.two)).contains("2@5"));
+    pair.one.apply(&[partition_in(7, 1, 0, &[1], &[1], 1)]);
+    pair.one.pass(1_000);
     assert_eq!((errors(&mut pair.one, [1]), pair.one.lines(LOST)), ([0], 1));
 }
 
+/// Neither replica can supply the other's whole log.
 #[test]
-fn readers_do_not_wait_for_good_for_a_follower_whose_log_ends_within_the_hole() {
-    let mut pair = unconnected(&[&[0], &[1, 2], &[3, 5], &[6]], &[&[0], &[1]]);
+fn readers_wait_for_a_replica_that_has_records_of_the_hole_and_a_hole_of_its_own() {
+    for base in [0, 1] {
+        let mut pair = compacted(&[&[0], &[1, 2], &[3, 5], &[6]], &[&[0], &[1], &[2], &[3, 5], &[6]]);
+        pair.apply(&[isr(&[1, 2])]);
+        lose(&mut pair.two, &[base]);
+        lose(&mut pair.one, &[1]);
+        check_wait_and_way_out(&mut pair);
+    }
+}
+
+#[test]
+fn readers_wait_for_a_follower_whose_log_ends_within_the_hole() {
+    let mut pair = unconnected(&[&[0], &[1, 2, 3], &[4, 6], &[7]], &[&[0], &[1, 2]]);
     lose(&mut pair.one, &[1]);
-    pair.pass(6_000);
-    assert_eq!((errors(&mut pair.one, [1]), &*batches(&log(&pair.two))), ([56], "0@5 1@5"));
-    pair.pass(20_000);
-    assert_eq!((errors(&mut pair.one, [1]), pair.one.lines(LOST)), ([0], 1));
+    check_wait_and_way_out(&mut pair);
+}
+
+/// Broker 2 responds for broker 3 too, which lacks the hole's records and may have the oldest ones.
+#[test]
+fn a_leader_starts_no_later_than_an_in_sync_follower_that_shares_its_hole() {
+    let mut pair = to_be_replaced();
+    pair.two.apply(&[set("retention.ms", "50000")]);
+    pair.pass(3_000);
+    pair.apply(&[partition_in(7, 1, 0, &[1, 2, 3], &[1, 2, 3], 1)]);
+    pair.pass(1_000);
+    pair.one.apply(&[fenced(2, true)]);
+    pair.tamper = |response| {
+        for data in response.responses.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            if data.records.take_if(|records| !records.is_empty()).is_some() {
+                data.error_code = 1;
+            }
+        }
+    };
+    lose(&mut pair.one, &[3]);
+    pair.pass(1_000);
+    pair.tamper = |_| {};
+    pair.one.apply(&[fenced(3, true), fenced(2, false)]);
+    pair.pass(3_000);
+    assert_eq!((errors(&mut pair.one, [0, 3]), pair.one.lines(MOVES_START)), ([0, 56], 0));
+    pair.apply(&[isr(&[1, 2])]);
+    pair.agree_on("2@5 3@5 5@5");
+    assert_eq!(pair.one.lines(MOVES_START), 1);
 }
 
 #[test]
@@ -359,6 +393,36 @@ fn successful_repairs_beside_a_lost_hole_do_not_add_up_to_a_resignation() {
         assert_eq!(errors(&mut pair.one, [at as i64]), [0]);
     }
     assert_eq!(pair.one.lines(RESIGNS), 0);
+}
+
+#[test]
+fn successful_repairs_of_one_segment_do_not_add_up_to_a_failed_log_dir() {
+    let mut pair = Pair::new(&[("corelog.scrub.interval.ms", "100")]);
+    pair.apply(&[set("internal.segment.bytes", "2100")]);
+    write(&mut pair.one, &"a ".repeat(31));
+    pair.pass(100);
+    pair.disconnect();
+    restart(&mut pair.one);
+    pair.pass(1_500);
+    let path = pair.one.path(&segment(0));
+    pair.one.disk().rot(&path, |bytes| (0..14).for_each(|at| bytes[140 * at + 135] ^= 1));
+    pair.one.pass(2_000);
+    let holes_count = |rig: &Rig| rig.names("t-0").iter().filter(|it| it.ends_with(".hole.deleted")).count();
+    // Each repair stops at its fetch, until the next response is let through.
+    thread_local!(static RESPONSES_COUNT: Cell<u32> = const { Cell::new(0) });
+    pair.delays = |request| request.is_catch_up && RESPONSES_COUNT.get() == 10;
+    pair.tamper = |response| {
+        let mut entries = response.responses.iter().flat_map(|topic| &topic.partitions);
+        let has_records = entries.any(|it| it.records.as_ref().is_some_and(|records| !records.is_empty()));
+        RESPONSES_COUNT.set(RESPONSES_COUNT.get() + u32::from(has_records));
+    };
+    pair.pass(3_000);
+    assert_eq!(holes_count(&pair.one), 4);
+    pair.delays = |_| false;
+    pair.one.fail_next(Kind::Read, &segment(0), Reason::Broken);
+    pair.pass(3_000);
+    assert_eq!(["failed to repair", "log dir failed"].map(|it| pair.one.lines(it)), [1, 0]);
+    assert!(log(&pair.one) == log(&pair.two));
 }
 
 #[test]

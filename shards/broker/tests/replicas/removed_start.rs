@@ -132,6 +132,7 @@ fn the_oldest_segments_are_refilled_only_while_a_fifth_of_the_disk_stays_free() 
         ("delete", 0..7, true, false),
         ("delete", 0..1, false, false),
         ("delete", 5..6, false, true),
+        ("delete", 4..8, false, true),
         ("compact", 0..7, false, true),
     ] {
         let mut pair = Pair::new(&[("log.cleaner.enable", "false")]);
@@ -147,6 +148,7 @@ fn the_oldest_segments_are_refilled_only_while_a_fifth_of_the_disk_stays_free() 
         row(&mut pair.two, &fetch(bases.start));
         pair.two.pass(100);
         if is_restarted {
+            pair.pass(3_000);
             pair.restart_two_cleanly();
             pair.two.disk().refill_reserve(&pair.two.path("t-0"));
         }

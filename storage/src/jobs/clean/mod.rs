@@ -414,7 +414,7 @@ fn next_batch<'w>(
     number: usize,
 ) -> Result<Option<Batch<'w>>, CleanError> {
     let source = &plan.sources[number];
-    while pass_hole(walk, source.id.base, &source.holes) {}
+    while pass_hole(walk, source.id.base, &source.holes).is_some() {}
     let at = walk.position() as u32;
     let offsets = source.id.base..plan.sources.get(number + 1).map_or(plan.end, |next| next.id.base);
     // Any overlap is an error, whichever batch is corrupt: a wrong offset could let an old record supersede a

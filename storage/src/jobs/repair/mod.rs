@@ -119,7 +119,12 @@ impl Repair {
         // The repair must not fill the disk for the other logs.
         if let Ok(space) = disk.space(&self.plan.dir) {
             let spare_bytes = if self.plan.kept.is_some() { needed_bytes } else { space.total_bytes / 16 };
-            let freed_bytes = if self.plan.was_freed { space.total_bytes / 5 } else { 0 };
+            // All must fit before a copy begins. It could be discarded halfway, again and again, and a
+            // restart would take the rest for a hole in the middle.
+            let (fifth, is_first) = (space.total_bytes / 5, self.output.is_none());
+            let expected = |bytes: u64| bytes.max(fifth.min(self.plan.config.segment_bytes.into()));
+            let freed = self.plan.freed_bytes.map(|it| if is_first { expected(it) } else { 0 });
+            let freed_bytes = freed.map_or(0, |bytes| fifth + bytes.min(space.total_bytes));
             if space.free_bytes < needed_bytes + spare_bytes.min(SPARE_BYTES).max(freed_bytes) {
                 return Err(CleanError::NoSpace { needed_bytes, free_bytes: space.free_bytes });
             }

@@ -95,12 +95,10 @@ impl Progress {
         let pace = if is_long_ago(tracked.grown_ms) { Stall::NothingCopied } else { Stall::TooSlow };
         // A hole that is lost already stops no copy.
         let is_idle = now_ms.saturating_sub(tracked.grown_ms) >= settings.stall_after_ms / 10;
-        let stall =
-            obstacle.or_else(|| awaited_replica(planned, snapshot).filter(|_| is_idle)).or_else(|| {
-                let cause =
-                    || failed_target(planned, snapshot).or_else(|| lagging_replica(planned, snapshot));
-                is_long_ago(tracked.advanced_ms).then(|| cause().unwrap_or(pace))
-            });
+        let failed = failed_target(planned, snapshot);
+        let hole = awaited_replica(planned, snapshot).filter(|_| is_idle && failed.is_none());
+        let cause = || failed.or_else(|| lagging_replica(planned, snapshot)).unwrap_or(pace);
+        let stall = obstacle.or(hole).or_else(|| is_long_ago(tracked.advanced_ms).then(cause));
         let planned = Move { reason: tracked.status.planned.reason, ..planned.clone() };
         if stall != tracked.status.stall {
             events.extend(stall.map(|cause| Event::Stalled(planned.clone(), cause)));

@@ -45,17 +45,15 @@ const BACKOFF_MS_MIN: i64 = 20;
 const UNKNOWN_MS_MAX: i64 = 2_000;
 const SPACE_MS_MAX: i64 = 30_000;
 const COSTLY_MS_MAX: i64 = 3_600_000;
-/// From this pause on, readers no longer wait for a replica that cannot supply a whole compacted log. It has
-/// had twice as long to repair a hole of its own.
-const INCOMPLETE_MS_MAX: i64 = 10_000;
 /// How long a hole at the start of a tiered log waits for the remote log metadata.
 const REMOTE_INDEX_MS_MAX: i64 = 20_000;
 /// How often a hole at the start of a log is looked at while it waits for something else.
 const START_CHECK_MS: i64 = 500;
 
 const LOST: &str = "records are lost: no replica has them intact";
-const WAITS: &str = "no replica that is online can repair the log; readers wait for these brokers. Start them, \
-                     or first reassign the partition to its in-sync replicas alone, and then add replicas";
+const WAITS: &str = "no replica that is online can repair the log; readers wait for these brokers, which are \
+                     stopped or have only a part of a compacted log. Start them, or first reassign the \
+                     partition to its other in-sync replicas alone, and then add replicas";
 
 #[derive(Default)]
 pub(in crate::partitions) struct Repairs {
@@ -73,6 +71,8 @@ struct Damaged {
     /// The attempts in a row that have failed on this replica's own files, or have left their segment to be
     /// copied again for another hole.
     failures_count: u32,
+    /// Those since the last swap that the disk has failed.
+    io_errors_count: u32,
     /// A leader resigns for its repair no earlier than this.
     may_resign_at: Mono,
     /// The partition epoch, and the replicas that are online.
@@ -90,7 +90,9 @@ struct Case {
     lacking: Vec<BrokerId>,
     /// The replicas that may supply them with the rest of a compacted log. Each gets one attempt.
     compacted: Vec<BrokerId>,
-    /// The stopped replicas that were last logged as the only ones left to wait for.
+    /// Those whose attempt has failed since `Damaged::seen` last changed. They may have the only copy.
+    incomplete: Vec<BrokerId>,
+    /// The replicas that were last logged as the only ones left to wait for.
     logged: Vec<BrokerId>,
     /// All replicas that are online have responded since `Damaged::seen` last changed.
     is_settled: bool,
@@ -126,16 +128,14 @@ impl Case {
             Outcome::NoSpace => SPACE_MS_MAX,
             Outcome::Failed => COSTLY_MS_MAX,
             Outcome::Searched { lacking, compacted, has_unknown } => {
-                self.lacking.retain(|id| !lacking.contains(id));
+                self.lacking.retain(|id| !lacking.contains(id) && !compacted.contains(id));
                 self.lacking.extend(lacking);
                 self.is_settled = !has_unknown && compacted.is_empty();
                 self.compacted = compacted;
                 UNKNOWN_MS_MAX
             }
-            Outcome::Incomplete { id, is_catching_up } => {
-                if !is_catching_up && self.backoff_ms >= INCOMPLETE_MS_MAX && !self.lacking.contains(&id) {
-                    self.lacking.push(id);
-                }
+            Outcome::Incomplete(id) => {
+                self.incomplete.extend((!self.incomplete.contains(&id)).then_some(id));
                 COSTLY_MS_MAX
             }
         };
@@ -245,7 +245,7 @@ impl Partitions {
             damaged.arm(&mut node.timers, key, retry_at);
         } else if runs.values().all(|run| run.dir != partition.dir) {
             let whole = case.compacted.pop();
-            let has_moved = whole.is_some_and(|id| partition.maybe_start_with_followers(id, &case.lacking));
+            let has_moved = whole.is_some_and(|id| partition.maybe_start_with_followers(id, effects));
             let running = runs.insert(key, Run::new(partition, case.hole, &damaged.seen, whole));
             assert!(running.is_none(), "a log has one repair at a time");
             if has_moved {
@@ -284,6 +284,7 @@ impl Partitions {
             let new = || Case { hole: *hole, since: now.mono, ..Case::default() };
             let mut case = known.map_or_else(new, |index| ended.remove(index));
             case.is_settled &= !has_changed;
+            case.incomplete.retain(|_| !has_changed);
             if is_due {
                 (case.retry_at, case.backoff_ms) = (now.mono, 0);
             }
@@ -293,14 +294,14 @@ impl Partitions {
             if awaited.is_empty() && !partition.log.is_lost(hole) {
                 node.log_limiter.log(now.mono, effects, Level::Error, LOST, || hole_fields(partition, hole));
             }
-            let stopped =
-                if awaited.iter().any(|id| damaged.seen.1.contains(id)) { Vec::new() } else { awaited };
-            if !stopped.is_empty() && stopped != case.logged {
-                let brokers = Vec::from_iter(stopped.iter().map(BrokerId::to_string)).join(",");
+            let may_supply = |id: &BrokerId| damaged.seen.1.contains(id) && !case.incomplete.contains(id);
+            let named = if awaited.iter().any(may_supply) { Vec::new() } else { awaited };
+            if !named.is_empty() && named != case.logged {
+                let brokers = Vec::from_iter(named.iter().map(BrokerId::to_string)).join(",");
                 let fields = || [hole_fields(partition, hole), vec![("brokers", brokers)]].concat();
                 node.log_limiter.log(now.mono, effects, Level::Error, WAITS, fields);
             }
-            case.logged = stopped;
+            case.logged = named;
             damaged.cases.push(case);
         }
         if !damaged.cases.is_empty() || !ended.is_empty() {
@@ -356,12 +357,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_replica_with_a_part_of_a_compacted_log_is_awaited_for_as_long_as_it_catches_up() {
-        let (mut case, id) = (Case::default(), BrokerId(2));
-        (0..100).for_each(|_| case.on_outcome(Mono(0), Outcome::Incomplete { id, is_catching_up: true }));
-        assert_eq!(case.lacking, []);
-        case.on_outcome(Mono(0), Outcome::Incomplete { id, is_catching_up: false });
-        assert_eq!(case.lacking, [id]);
+    fn a_replica_that_turns_out_to_have_records_of_the_hole_is_awaited_from_then_on() {
+        let (mut case, [two, three]) = (Case::default(), [2, 3].map(BrokerId));
+        for (lacking, compacted) in [(vec![two], vec![]), (vec![three], vec![two])] {
+            case.on_outcome(Mono(0), Outcome::Searched { lacking, compacted, has_unknown: false });
+        }
+        assert_eq!(case.lacking, [three]);
+        (0..100).for_each(|_| case.on_outcome(Mono(0), Outcome::Incomplete(two)));
+        assert_eq!((case.lacking, case.incomplete), (vec![three], vec![two]));
     }
 
     #[test]

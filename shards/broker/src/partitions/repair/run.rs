@@ -45,7 +45,6 @@ use crate::partitions::maintenance::Schedule;
 use crate::partitions::maintenance::cleaner::Cleaner;
 use crate::partitions::maintenance::retention::{Removal, Retention};
 use crate::partitions::partition::{Partition, Role};
-use crate::partitions::replication::isr::Isr;
 use crate::partitions::replication::unwritable::Cause;
 use crate::partitions::{Operation, Partitions, hole_fields};
 use crate::peers;
@@ -57,8 +56,8 @@ const SWAP_RETRY_MS: i64 = 1_000;
 const RESIGN_INTERVAL_MS: i64 = 120_000;
 /// A leader resigns from this many failures on, each of which may have cost a copy of a segment.
 const RESIGN_FAILURES_COUNT: u32 = 5;
-/// An I/O error fails the log dir from this many failures on.
-const FAILURES_COUNT_MAX: u32 = 10;
+/// An I/O error fails the log dir once there were this many since the last swap.
+const IO_ERRORS_COUNT_MAX: u32 = 10;
 /// A fetch that is throttled this often in a row shows nothing.
 const THROTTLED_COUNT_MAX: u32 = 60;
 /// How long retention waits for the replacement of a log.
@@ -116,10 +115,7 @@ pub(super) enum Outcome {
         has_unknown: bool,
     },
     /// This replica cannot supply the whole compacted log.
-    Incomplete {
-        id: BrokerId,
-        is_catching_up: bool,
-    },
+    Incomplete(BrokerId),
 }
 
 impl Run {
@@ -150,20 +146,12 @@ impl Run {
     }
 
     /// The stage after the last fetch.
-    fn after_search(&mut self, isr: &Isr) -> Stage {
+    fn after_search(&mut self) -> Stage {
         let (search, has_unknown) = (&self.search, self.search.has_unknown());
         let compacted = Vec::from_iter(search.compacted());
         match (search.refill, &mut self.repair) {
             (Refill::Whole, _) if has_unknown => Stage::Ending(Outcome::Cancelled),
-            (Refill::Whole, _) => {
-                let id = search.asked();
-                // A follower whose log ends within the hole waits there itself.
-                let is_stuck = isr.follower(id).is_some_and(|it| self.hole.contains(it.end));
-                Stage::Ending(Outcome::Incomplete {
-                    id,
-                    is_catching_up: !isr.members.contains(&id) && !is_stuck,
-                })
-            }
+            (Refill::Whole, _) => Stage::Ending(Outcome::Incomplete(search.asked())),
             (_, Some(repair)) if compacted.is_empty() => {
                 repair.put(Bytes::new(), true);
                 Stage::Writing
@@ -251,7 +239,7 @@ impl Partitions {
                 Some((id, offset, max_bytes)) => {
                     run.in_flight = Some(InFlight::Fetch(fetch(node, key, id, offset, max_bytes, effects)));
                 }
-                None => run.stage = run.after_search(&partition.isr),
+                None => run.stage = run.after_search(),
             },
             Stage::Starting => {
                 log.begin_repair();
@@ -279,7 +267,7 @@ impl Partitions {
             }
             Stage::Planning if refill != Refill::Whole && run.compacted_end > run.hole.end => {
                 run.search.reject_partial();
-                run.stage = run.after_search(&partition.isr);
+                run.stage = run.after_search();
             }
             Stage::Planning => {
                 // A message of format 0 or 1 has only its last offset.
@@ -494,9 +482,11 @@ impl Partitions {
         }
         let needs_copy =
             |it: &Hole| it.segment == run.hole.segment && it.has_bytes() && awaited.contains(&it.end);
+        let damaged = self.replication.repairs.damaged.entry(key).or_default();
+        damaged.io_errors_count = 0;
         if partition.log.holes().iter().any(needs_copy) {
             self.on_repair_setback(now, node, key, Cause::FailedRepair, effects);
-        } else if let Some(damaged) = self.replication.repairs.damaged.get_mut(&key) {
+        } else {
             damaged.failures_count = 0;
         }
         self.retention.remove_later(now, node, work.delay_ms, Removal::Segments(work.leftovers()));
@@ -532,11 +522,12 @@ impl Partitions {
             let fields = || [hole_fields(partition, &run.hole), vec![failure.field()]].concat();
             node.log_limiter.log(now.mono, effects, Level::Warn, "failed to repair a log; retrying", fields);
         }
-        let failures_count = self.replication.repairs.damaged.get(&key).map_or(0, |it| it.failures_count) + 1;
         // Appends detect a full or broken disk themselves. Only an errno shows that the disk is at fault.
+        let damaged = self.replication.repairs.damaged.entry(key).or_default();
+        damaged.io_errors_count += u32::from(matches!(failure, IoFailure::Broken(1..)));
         let cause = match failure {
             IoFailure::Full(_) => Cause::NoSpaceToRepair,
-            IoFailure::Broken(1..) if failures_count >= FAILURES_COUNT_MAX => {
+            IoFailure::Broken(1..) if damaged.io_errors_count >= IO_ERRORS_COUNT_MAX => {
                 return self.on_log_failure(node, key, failure, effects);
             }
             IoFailure::Broken(_) | IoFailure::Short if !failure.is_denied() && !is_swapping => {

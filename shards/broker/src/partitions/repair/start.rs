@@ -3,7 +3,7 @@
 //! A tiered log drops those segments if remote storage has them. Once no replica has the records, the leader
 //! starts its log later, as Kafka does, and its followers follow.
 //!
-//! Invariant: the log start offset passes no record that another replica can supply, or the remote tier has.
+//! Invariant: the log start offset passes no record that an in-sync follower or the remote tier can supply.
 
 use protocol::{BrokerId, Now, Offset};
 use storage::remote::records::METADATA_TOPIC;
@@ -36,15 +36,19 @@ impl Partition {
     /// Called before a leader replaces its log with that of `supplier`. Keeping earlier records than that has
     /// would mix two compactions, so the log starts where the earliest in-sync follower's does, as it would
     /// after an election. Returns whether the log start offset has moved.
-    pub(super) fn maybe_start_with_followers(&mut self, supplier: BrokerId, lacking: &[BrokerId]) -> bool {
-        let (isr, config) = (&self.isr, self.log.config());
-        let may_supply = isr.members.iter().filter(|id| **id == supplier || !lacking.contains(id));
-        let start = may_supply.filter_map(|id| isr.follower(*id)).map(|it| it.log_start).min();
+    pub(super) fn maybe_start_with_followers(&mut self, supplier: BrokerId, effects: &mut Effects) -> bool {
+        let (config, from) = (self.log.config(), self.log.log_start());
+        let followers = self.isr.members.iter().filter_map(|id| self.isr.follower(*id));
+        let earliest = followers.min_by_key(|it| (it.log_start, it.id != supplier));
+        let Some(to) = earliest.filter(|it| it.id == supplier).map(|it| it.log_start) else { return false };
         let may_move = config.delete && config.tiering.is_none() && !self.log.is_held();
-        may_move
-            && matches!(self.role, Role::Leader(_))
-            && isr.members.contains(&supplier)
-            && start.is_some_and(|start| self.log.delete_records(start) == Ok(true))
+        if !may_move || !matches!(self.role, Role::Leader(_)) || self.log.delete_records(to) != Ok(true) {
+            return false;
+        }
+        let mut fields = vec![self.name_field(), self.epoch_field()];
+        fields.extend([("from", from.to_string()), ("to", to.to_string())]);
+        effects.log(Level::Warn, "a repair moves the log start to that of the in-sync followers", fields);
+        true
     }
 }
 
