@@ -325,9 +325,7 @@ where
 /// `queued.max.request.bytes` is set, so all three may then take an eighth of the memory together.
 fn request_memory(setup: &Setup, memory_bytes: u64) -> (u64, u64, u64) {
     let bound = setup.queued_request_bytes_max;
-    // The allowance can be as large again, and the default's floor must not exceed a small memory limit.
-    let budget =
-        bound.unwrap_or(queued_request_bytes_default(setup.shards, memory_bytes).min(memory_bytes / 3));
+    let budget = bound.unwrap_or_else(|| queued_request_bytes_default(setup.shards, memory_bytes));
     let allowance = (setup.request_size_max as u64).clamp(budget / 3, budget);
     let credit = if bound.is_some() { 0 } else { (memory_bytes / 8).saturating_sub(budget + allowance) };
     (budget, allowance, credit)

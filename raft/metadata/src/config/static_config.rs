@@ -22,10 +22,10 @@ use super::value::Value;
 use crate::authorizer::Authorizer;
 
 /// The request memory budget if `queued.max.request.bytes` is not set: 32 MiB a shard, within an eighth of
-/// the memory, and 256 MiB at least. Kafka has no bound then.
+/// the memory, and at least 256 MiB or a third of the memory. Kafka has no bound then.
 #[must_use]
 pub fn queued_request_bytes_default(shards: u16, memory_bytes: u64) -> u64 {
-    (u64::from(shards) * (32 << 20)).min(memory_bytes / 8).max(256 << 20)
+    (u64::from(shards) * (32 << 20)).min(memory_bytes / 8).max(256 << 20).min(memory_bytes / 3)
 }
 
 /// A validated `server.properties`. The node may start only if `Notices::unsupported` is empty.
