@@ -15,7 +15,7 @@ use broker::messages::ids::ConnId;
 use broker::messages::peer::LinkPeer;
 use protocol::{Map, Mono};
 
-use super::retransmission::{Change, Timeout};
+use super::retransmission::Timeout;
 use crate::reports::LinkReport;
 use crate::sys::tcp::{self, TcpInfo};
 
@@ -30,7 +30,7 @@ const WAIT_MIN: Duration = Duration::from_millis(25);
 pub struct Link {
     /// `None` if the requests do not say which node sends them.
     pub peer: Option<LinkPeer>,
-    /// Only on a follower's connection, and only while the choice matters.
+    /// Only on a Corelog follower's connection, and only while the choice matters.
     pub timeout: Option<Timeout>,
     pub has_received_frame: bool,
     /// What the reports have counted of it.
@@ -70,16 +70,6 @@ impl Link {
             && self.peer.is_some()
             && tcp::info(socket).is_none_or(|info| !info.is_timed_out);
         self.first_responded_at = if is_delivered { now } else { first };
-    }
-
-    /// The kernel has taken `size` bytes. Returns whether the follower should connect again.
-    #[inline]
-    pub fn on_sent(&mut self, socket: BorrowedFd<'_>, size: usize, now: Mono) -> bool {
-        let change = self.timeout.as_mut().and_then(|it| it.on_sent(size, now, || tcp::info(socket)));
-        if change == Some(Change::Shorten) && !tcp::shorten_retransmission_timeout(&socket) {
-            self.timeout = None;
-        }
-        change == Some(Change::Reconnect)
     }
 
     /// A request has come. Reports for how long the kernel has retransmitted the responses before it, of

@@ -6,12 +6,13 @@
 //! connection again. So a connection begins with Linux's timeout, gets the short one after a run of small
 //! responses, and is closed if a series of large ones then keeps meeting slow start.
 //!
-//! Invariant: the large responses that close a connection keep Linux's timeout on the next one.
+//! Invariant: after such a close, this process shortens the timeout of no further connection of that follower.
 
-use std::sync::LazyLock;
+use std::collections::BTreeSet;
+use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::Duration;
 
-use protocol::Mono;
+use protocol::{BrokerId, Mono};
 
 use crate::sys::tcp::{SHORT_TIMEOUT, TcpInfo};
 
@@ -22,120 +23,145 @@ const SMALL_SIZE_MIN: usize = 64;
 const SMALL_RUN_COUNT: u32 = 16;
 /// Large responses that are further apart begin in slow start with Linux's timeout too.
 const SERIES_GAP_MAX: Duration = Duration::from_secs(1);
-/// How long a connection keeps Linux's timeout after a series of large responses.
-const KEPT: Duration = Duration::from_secs(300);
+/// Longer than a partition that has turned light stays on the connection of the heavy ones.
+const QUIET_MS: i64 = 30_000;
 /// Over a shorter path, slow start costs too little to justify a reconnect.
 const ROUND_TRIP_MIN: Duration = Duration::from_micros(500);
-const SLOW_STARTS_COUNT_MAX: u32 = 10;
+const SERIES_COUNT: u32 = 10;
 
 pub static RESTARTS_AFTER_IDLE: LazyLock<bool> = LazyLock::new(|| {
     !std::fs::read("/proc/sys/net/ipv4/tcp_slow_start_after_idle").is_ok_and(|text| text == b"0\n")
 });
 
+/// The followers that have had a connection closed.
+static CLOSED: Mutex<BTreeSet<BrokerId>> = Mutex::new(BTreeSet::new());
+
 pub struct Timeout {
-    state: State,
+    follower: BrokerId,
+    /// `None` once the timeout is short.
+    small_counts_from: Option<Mono>,
+    small_count: u32,
+    /// All large responses, or with the short timeout those of the current series that met slow start.
+    large_count: u32,
     large_at: Mono,
 }
 
-enum State {
-    /// `small_count` is of the responses since the last large one.
-    Usual { until: Mono, small_count: u32 },
-    /// `slow_starts_count` is of the current series of large responses.
-    Short { slow_starts_count: u32 },
-}
-
-#[derive(PartialEq, Eq, Debug)]
-pub enum Change {
-    Shorten,
-    Reconnect,
-}
-
 impl Timeout {
-    pub fn new(now: Mono) -> Self {
-        Self {
-            state: State::Usual { until: now.after(2 * SERIES_GAP_MAX), small_count: 0 },
-            large_at: Mono(0),
-        }
+    pub fn new(follower: BrokerId, now: Mono) -> Self {
+        let small_counts_from = Some(now.after(2 * SERIES_GAP_MAX));
+        Self { follower, small_counts_from, small_count: 0, large_count: 0, large_at: Mono(0) }
     }
 
-    /// The kernel has just taken `size` bytes. `info` is called at most once for a large response.
+    /// The kernel has just taken `size` bytes. Returns whether the follower should connect again.
     #[inline]
-    pub fn on_sent(&mut self, size: usize, now: Mono, info: impl Fn() -> Option<TcpInfo>) -> Option<Change> {
-        if size < LARGE_SIZE_MIN {
-            let State::Usual { until, small_count } = &mut self.state else { return None };
-            *small_count = small_count.saturating_add(u32::from(size >= SMALL_SIZE_MIN));
-            if *small_count < SMALL_RUN_COUNT || now < *until {
-                return None;
+    pub fn on_sent(
+        &mut self,
+        (size, now): (usize, Mono),
+        shorten: impl FnOnce() -> bool,
+        info: impl FnOnce() -> Option<TcpInfo>,
+    ) -> bool {
+        let closed = || CLOSED.lock().unwrap_or_else(PoisonError::into_inner);
+        match &mut self.small_counts_from {
+            Some(from) if size >= LARGE_SIZE_MIN => {
+                (self.small_count, self.large_count) = (0, self.large_count.saturating_add(1));
+                // The first response of a fetch session may be large without any records.
+                if self.large_count > 1 {
+                    *from =
+                        if self.large_count < SERIES_COUNT { now.after_ms(QUIET_MS) } else { Mono::NEVER };
+                }
             }
-            self.state = State::Short { slow_starts_count: 0 };
-            return Some(Change::Shorten);
-        }
-        let gap = now.since(std::mem::replace(&mut self.large_at, now));
-        match &mut self.state {
-            State::Usual { small_count, .. } if gap > SERIES_GAP_MAX => *small_count = 0,
-            State::Usual { .. } => self.state = State::Usual { until: now.after(KEPT), small_count: 0 },
-            State::Short { slow_starts_count } if gap > SERIES_GAP_MAX => *slow_starts_count = 0,
-            State::Short { slow_starts_count } if gap > SHORT_TIMEOUT => {
-                let info = info()?;
-                let is_far = info.round_trips.is_some_and(|[smoothed, _]| smoothed >= ROUND_TRIP_MIN);
-                *slow_starts_count +=
-                    u32::from(is_far && gap > info.timeout && size > info.congestion_window_size);
-                return (*slow_starts_count >= SLOW_STARTS_COUNT_MAX).then_some(Change::Reconnect);
+            Some(from) if size >= SMALL_SIZE_MIN && *from <= now => {
+                self.small_count += 1;
+                if self.small_count == SMALL_RUN_COUNT {
+                    let is_short = !closed().contains(&self.follower) && shorten();
+                    (self.small_counts_from, self.large_count) = ((!is_short).then_some(Mono::NEVER), 0);
+                }
             }
-            State::Short { .. } => {}
+            None if size >= LARGE_SIZE_MIN => {
+                let gap = now.since(std::mem::replace(&mut self.large_at, now));
+                if gap > SERIES_GAP_MAX {
+                    self.large_count = 0;
+                } else if gap > SHORT_TIMEOUT && info().is_some_and(|it| meets_slow_start(&it, size, gap)) {
+                    self.large_count += 1;
+                    closed().extend((self.large_count == SERIES_COUNT).then_some(self.follower));
+                    return self.large_count == SERIES_COUNT;
+                }
+            }
+            _ => {}
         }
-        None
+        false
     }
+}
+
+fn meets_slow_start(info: &TcpInfo, size: usize, gap: Duration) -> bool {
+    let is_far = info.round_trips.is_some_and(|[smoothed, _]| smoothed >= ROUND_TRIP_MIN);
+    is_far && gap > info.timeout && size > info.congestion_window_size
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Change::{Reconnect, Shorten};
     use super::*;
 
     /// A count of sends, their size, and the milliseconds before each.
     type Sends = (u32, usize, i64);
     const SMALL: Sends = (300, 200, 10);
-    const BATCHES: Sends = (50, 100_000, 150);
+    const LASTING_SMALL: Sends = (1000, 200, 1000);
+    const BATCHES: Sends = (11, 100_000, 150);
+    /// A round trip in microseconds, and a congestion window.
+    const FAR: (u64, usize) = (20_000, 14_480);
 
-    /// The changes of a connection with this round trip and congestion window.
-    fn changes(round_trip_us: u64, congestion_window_size: usize, sends: &[Sends]) -> Vec<Change> {
-        let round_trip = Duration::from_micros(round_trip_us);
+    /// What happens to a follower's connections. Each test has its own followers.
+    fn changes(follower: i32, path: (u64, usize), sends: &[Sends]) -> Vec<&'static str> {
+        let (round_trip, congestion_window_size) = (Duration::from_micros(path.0), path.1);
         let (round_trips, timeout) = (Some([round_trip; 2]), round_trip + Duration::from_millis(8));
         let info = || Some(TcpInfo { round_trips, timeout, congestion_window_size, ..TcpInfo::default() });
         let mut now = Mono(0).after_ms(60_000);
-        let mut timeout = Timeout::new(now);
-        let each = sends.iter().flat_map(|&(count, size, ms)| (0..count).map(move |_| (size, ms)));
-        let changes = each.filter_map(|(size, ms)| {
+        let (mut timeout, mut changes) = (Timeout::new(BrokerId(follower), now), Vec::new());
+        for (size, ms) in sends.iter().flat_map(|&(count, size, ms)| (0..count).map(move |_| (size, ms))) {
             now = now.after_ms(ms);
-            timeout.on_sent(size, now, info)
-        });
-        let mut changes = Vec::from_iter(changes);
-        changes.dedup();
+            let shorten = || {
+                changes.push("shorten");
+                true
+            };
+            if timeout.on_sent((size, now), shorten, info) {
+                changes.push("close");
+                timeout = Timeout::new(BrokerId(follower), now);
+            }
+        }
         changes
     }
 
     #[test]
-    fn timeout_is_shortened_only_for_small_responses_without_a_recent_series_of_large_ones() {
-        let changes = |sends: &[Sends]| changes(20_000, 14_480, sends);
-        assert_eq!(changes(&[SMALL]), [Shorten]);
-        assert_eq!(changes(&[(1, 100_000, 0), SMALL]), [Shorten], "one large response");
-        assert_eq!(changes(&[(1000, 21, 500), BATCHES, SMALL, BATCHES]), [], "idle at first");
-        assert_eq!(changes(&[(90, 200, 10), (1, 100_000, 0)].repeat(20)), [], "both kinds from the start");
-        assert_eq!(changes(&[BATCHES, (301, 200, 1000)]), [Shorten]);
+    fn timeout_is_shortened_only_for_small_responses_and_never_after_a_series_of_large_ones() {
+        for (sends, is_shortened, why) in [
+            (&[SMALL][..], true, "only small ones"),
+            (&[(1, 100_000, 0), SMALL], true, "one large response"),
+            (&[(3, 100_000, 150), LASTING_SMALL], true, "a heavy partition has left"),
+            (&[(2, 100_000, 1500), (1500, 200, 10), (900, 21, 500), (9, 200, 10)], false, "a light one has"),
+            (&[(1000, 21, 500), BATCHES, LASTING_SMALL, BATCHES], false, "a series"),
+            (&[(90, 200, 10), (1, 100_000, 0)].repeat(20), false, "both kinds from the start"),
+        ] {
+            assert_eq!(changes(1, FAR, sends), Vec::from_iter(is_shortened.then_some("shorten")), "{why}");
+        }
+    }
+
+    #[test]
+    fn follower_is_closed_once_however_its_writes_alternate() {
+        for follower in [2, 3] {
+            assert_eq!(changes(follower, FAR, &[LASTING_SMALL, BATCHES].repeat(5)), ["shorten", "close"]);
+        }
     }
 
     #[test]
     fn connection_is_closed_only_if_linuxs_timeout_would_avoid_its_slow_starts() {
-        assert_eq!(changes(20_000, 14_480, &[SMALL, BATCHES]), [Shorten, Reconnect]);
-        for (round_trip_us, window_size, sends, why) in [
-            (20_000, 14_480, (10, 100_000, 150), "few"),
-            (20_000, 14_480, (500, 100_000, 1500), "far apart"),
-            (20_000, 14_480, (500, 100_000, 20), "no pauses"),
-            (20_000, 200_000, (500, 100_000, 150), "the window has stayed open, as with BBR"),
-            (100, 14_480, (50_000, 100_000, 150), "near"),
+        for (path, sends, why) in [
+            (FAR, (10, 100_000, 150), "few"),
+            (FAR, (500, 100_000, 1500), "far apart"),
+            (FAR, (500, 100_000, 20), "no pauses"),
+            ((20_000, 200_000), (500, 100_000, 150), "the window has stayed open, as with BBR"),
+            ((100, 14_480), (50_000, 100_000, 150), "near"),
         ] {
-            assert_eq!(changes(round_trip_us, window_size, &[SMALL, sends]), [Shorten], "{why}");
+            assert_eq!(changes(4, path, &[SMALL, sends]), ["shorten"], "{why}");
         }
     }
 }

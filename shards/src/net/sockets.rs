@@ -44,6 +44,7 @@ use crate::net::table::Table;
 use crate::net::timing::SocketTiming;
 use crate::net::transport::Transport;
 use crate::reports::Traffic;
+use crate::sys::tcp;
 pub use moves::Moving;
 use pressure::Pressure;
 
@@ -563,7 +564,9 @@ impl Sockets {
         if let Some(listener) = conn.listener {
             self.traffic[usize::from(listener.0)].sent += moved as u64;
         }
-        if conn.link.as_mut().is_some_and(|link| link.on_sent(conn.transport.socket.as_fd(), moved, now)) {
+        let (timeout, fd) = (conn.link.as_mut().and_then(|it| it.timeout.as_mut()), &conn.transport.socket);
+        let shorten = || tcp::shorten_retransmission_timeout(fd);
+        if timeout.is_some_and(|it| it.on_sent((moved, now), shorten, || tcp::info(fd.as_fd()))) {
             return self.close(id, Ended::SlowStarts, backend, events);
         }
         conn.active_at = now;

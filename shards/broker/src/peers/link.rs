@@ -29,6 +29,8 @@ const QUEUED_COUNT_MAX: usize = 4096;
 const RECONNECT_BACKOFF_MS: i64 = 50;
 /// The back-off after a failed authentication, which is costly for the peer and seldom transient.
 const AUTHENTICATION_BACKOFF_MS: i64 = 1_000;
+/// A heartbeat times out after one interval (KAFKA-19294), but outlasts a pause of this length.
+const HEARTBEAT_MS_MIN: i64 = 500;
 /// A disconnected link is dropped after this long without a request.
 const UNUSED_MS: i64 = 60_000;
 
@@ -53,8 +55,6 @@ pub struct Limits {
     /// How long a request may wait in the queue. The same timeout then applies to its response, from when the
     /// previous one has arrived.
     pub request_ms: i64,
-    /// The shortest timeout of a BrokerHeartbeat, which finds a hung connection (KAFKA-19294).
-    pub heartbeat_ms_min: i64,
     /// The connection setup timeout. It doubles with every consecutive failure (KIP-601).
     pub setup_ms: i64,
     pub setup_ms_max: i64,
@@ -370,7 +370,8 @@ impl Link {
                 effects.send_since(conn, from);
                 let mut timeout_ms = self.limits.request_ms;
                 if call.request.key == ApiKey::BrokerHeartbeat.code() {
-                    timeout_ms = timeout_ms.min(self.limits.heartbeat_ms_min.max(2 * self.heartbeat_ms));
+                    let interval_ms = i64::from(node.identity.config.fixed.broker_heartbeat_interval_ms);
+                    timeout_ms = timeout_ms.min(interval_ms.max(HEARTBEAT_MS_MIN).max(2 * self.heartbeat_ms));
                     self.heartbeat_ms = timeout_ms;
                 }
                 self.response_deadline = self.response_deadline.min(now.after_ms(timeout_ms));

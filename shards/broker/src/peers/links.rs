@@ -25,8 +25,6 @@ use crate::node::Node;
 
 /// The most links per core. Any client of the controller listener can supply addresses.
 const LINKS_COUNT_MAX: usize = 4096;
-/// With `corelog.failover=fast`, a host may pause for this long, and a retry still comes within the session.
-const HEARTBEAT_TIMEOUT_MS_MIN: i64 = 500;
 
 /// The size limit for Vote and other small Raft responses.
 const SMALL_SIZE_MAX: usize = 16 << 10;
@@ -133,7 +131,8 @@ impl Links {
                 let Some((route, link)) = found else {
                     return effects.list.extend(result.map(|conn| Effect::Close { conn }));
                 };
-                effects.list.extend(result.map(|conn| Effect::SetLink { conn, peer: Some(route.peer()) }));
+                let peer = Some(route.peer());
+                effects.list.extend(result.map(|conn| Effect::SetLink { conn, peer, is_corelog: false }));
                 link.on_dialed(now, result, effects);
                 link
             }
@@ -327,7 +326,6 @@ fn limits(node: &Node, remote: Remote, api: ApiKey) -> Limits {
         is_pipelined: matches!((remote, api), (Remote::Broker(..) | Remote::Bulk(..), ApiKey::Fetch)),
         frame_size_max,
         request_ms,
-        heartbeat_ms_min: i64::from(fixed.broker_heartbeat_interval_ms).max(HEARTBEAT_TIMEOUT_MS_MIN),
         setup_ms: fixed.socket_connection_setup_timeout_ms,
         setup_ms_max: fixed.socket_connection_setup_timeout_max_ms.min(request_ms),
     }

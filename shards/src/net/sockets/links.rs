@@ -14,7 +14,7 @@ use crate::sys;
 
 impl Sockets {
     /// A connection keeps its first peer.
-    pub fn set_link(&mut self, id: ConnId, peer: Option<LinkPeer>, now: Mono) {
+    pub fn set_link(&mut self, id: ConnId, peer: Option<LinkPeer>, is_corelog: bool, now: Mono) {
         let Some(conn) = self.table.get(id) else { return };
         if conn.link.as_ref().is_some_and(|link| link.peer.is_some() || peer.is_none()) {
             return;
@@ -23,8 +23,9 @@ impl Sockets {
         // The dialer has tuned an outbound connection.
         if conn.listener.is_some() {
             sys::tcp::tune_accepted_link(&conn.transport.socket);
-            if matches!(link.peer, Some(LinkPeer::Broker(_))) && *RESTARTS_AFTER_IDLE {
-                link.timeout = Some(Timeout::new(now));
+            if let (Some(LinkPeer::Broker(follower)), true) = (&link.peer, *RESTARTS_AFTER_IDLE) {
+                // After a close, a Kafka follower would wait for `replica.fetch.backoff.ms`.
+                link.timeout = is_corelog.then(|| Timeout::new(*follower, now));
             } else {
                 sys::tcp::shorten_retransmission_timeout(&conn.transport.socket);
             }
