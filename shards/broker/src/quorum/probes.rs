@@ -12,7 +12,7 @@
 //! - Every probed listener that was ever reached refuses.
 //! - The broker has no open connection on which it has sent a heartbeat or a metadata Fetch.
 //! - Another node, if there is one, was in contact between two such refusals. Otherwise they may come from
-//!   this node's own host, whose sidecar restarts. Other brokers are dialed, to learn that at once.
+//!   this node's own host, whose sidecar restarts. Other nodes are dialed, to learn that at once.
 //! - After an election, it has had time to find the new controller.
 //!
 //! A container engine removes a dead container's address, often before the election ends, and from then on
@@ -35,7 +35,7 @@ use super::Quorum;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{ConnId, Issuer, Token};
 use crate::messages::log::Level;
-use crate::messages::peer::{Address, DialError};
+use crate::messages::peer::{Address, DialError, LinkKind};
 use crate::node::{Identity, Node};
 
 /// The pauses between the dials of one series. A dying process may close its listener last, and Kafka opens
@@ -56,6 +56,8 @@ pub(super) struct Probes {
     brokers: BTreeMap<BrokerId, Probe>,
     /// The quorum leader to which a request has failed, until that node is heard from or fenced.
     lost_leader: Option<(BrokerId, Loss)>,
+    /// The last dial to each voter that is no broker, as a witness.
+    voter_dials: BTreeMap<BrokerId, Token>,
 }
 
 /// The evidence that a lost quorum leader has exited.
@@ -265,16 +267,13 @@ impl Probes {
             let token = node.token(Issuer::Quorum);
             listener.dial = Some(token);
             listener.next = listener.pauses_ms.split_off_first().map_or(Mono::NEVER, |ms| now.after_ms(*ms));
-            let address = Arc::clone(&listener.address);
-            effects.push(Effect::Dial {
-                kind: crate::messages::peer::LinkKind::Probe,
-                token,
-                address,
-                timeout_ms: 1_000,
-                frame_size_max: 0,
-            });
+            effects.push(dial(token, Arc::clone(&listener.address)));
         }
     }
+}
+
+fn dial(token: Token, address: Arc<Address>) -> Effect {
+    Effect::Dial { kind: LinkKind::Probe, token, address, timeout_ms: 1_000, frame_size_max: 0 }
 }
 
 /// Only a node that is a broker itself knows the inter-broker listener; on a controller the setting is
@@ -320,6 +319,9 @@ impl Quorum {
     ) {
         if let Ok(conn) = result {
             effects.push(Effect::Close { conn });
+            if let Some((id, _)) = self.probes.voter_dials.iter().find(|(_, dial)| **dial == token) {
+                return self.probes.on_reached(*id);
+            }
         }
         let found = self.probes.brokers.iter_mut().find_map(|(id, probe)| {
             let index = probe.listeners.iter().position(|listener| listener.dial == Some(token))?;
@@ -349,6 +351,15 @@ impl Quorum {
             let witnesses = self.probes.brokers.values_mut().filter(|it| it.contacts != [None; 2]);
             let listeners = witnesses.take(WITNESSES_COUNT_MAX).flat_map(|it| &mut it.listeners);
             listeners.filter(|it| it.was_reached).for_each(|it| it.next = now.mono);
+            for voter in self.running.iter().flat_map(|it| it.raft.voters().list()) {
+                let other = voter.key.id;
+                let is_witness = other != self.identity.id && !self.probes.brokers.contains_key(&other);
+                if let Some(to) = voter.endpoints.get(&self.identity.raft.listener).filter(|_| is_witness) {
+                    let token = self.node.token(Issuer::Quorum);
+                    self.probes.voter_dials.insert(other, token);
+                    effects.push(dial(token, Arc::new(Address { host: to.host.clone(), port: to.port })));
+                }
+            }
         }
     }
 

@@ -290,7 +290,7 @@ fn voter(rng: &mut Rng, id: i32) -> Voter {
     }
 }
 
-fn roles(id: i32, is_broker: bool, is_controller: bool) -> Vec<(&'static str, String)> {
+pub fn roles(id: i32, is_broker: bool, is_controller: bool) -> Vec<(&'static str, String)> {
     let broker = is_broker.then(|| ("broker", format!("PLAIN://{}:{BROKER_PORT}", host_of(id))));
     let controller =
         is_controller.then(|| ("controller", format!("CONTROLLER://{}:{CONTROLLER_PORT}", host_of(id))));

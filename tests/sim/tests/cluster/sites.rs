@@ -5,7 +5,7 @@ use sim::node::delays::DiskDelay;
 use sim::queue::MS;
 
 use crate::outages::plan;
-use crate::plan::FaultKind;
+use crate::plan::{FaultKind, Plan, roles};
 use crate::simulation::Simulation;
 use crate::wires::{Obstacle, Way};
 
@@ -18,7 +18,10 @@ fn site(
     (controllers_count, nodes_count): (usize, usize),
     props: impl Fn(usize) -> Props<'static>,
 ) -> Simulation {
-    let mut plan = plan(controllers_count, nodes_count, false);
+    site_of(plan(controllers_count, nodes_count, false), props)
+}
+
+fn site_of(mut plan: Plan, props: impl Fn(usize) -> Props<'static>) -> Simulation {
     for (number, node) in plan.nodes.iter_mut().enumerate() {
         let is_timing = |key: &str| {
             ["broker.", "controller.quorum.fetch.", "controller.quorum.request."]
@@ -147,5 +150,28 @@ fn a_killed_broker_is_fenced_without_waiting_for_a_request_of_another_node() {
         simulation.pass(50);
         assert!(simulation.is_fenced(number), "broker {number}");
         simulation.pass(620);
+    }
+}
+
+/// Two combined nodes and a tiebreaker, whose Fetch may be parked for half a second.
+#[test]
+fn a_killed_broker_is_fenced_at_once_if_the_only_other_node_is_a_controller() {
+    let mut plan = plan(3, 3, false);
+    plan.brokers.retain(|id| *id != 2);
+    plan.nodes[2].props.retain(|(key, _)| !["node.id", "process.roles", "listeners"].contains(key));
+    plan.nodes[2].props.extend(roles(2, false, true));
+    let mut simulation = site_of(plan, |_| &[]);
+    for pause_ms in [0, 130, 260] {
+        while simulation.controller() == 2 {
+            simulation.inflict(2, FaultKind::Crash(Crash::Process, 0), 3_000);
+            simulation.pass(10_000);
+        }
+        simulation.pass(pause_ms);
+        let number = 1 - simulation.controller();
+        simulation.on(|cluster| cluster.hosts[number].doom = Some((Crash::Process, 1_000)));
+        simulation.on(|cluster| cluster.crash(number));
+        simulation.pass(50);
+        assert!(simulation.is_fenced(number), "broker {number}");
+        simulation.pass(10_000);
     }
 }
