@@ -250,22 +250,19 @@ fn of_partitions(degraded: &Degraded<'_>, brokers: &BTreeMap<i32, Broker>) -> Ve
     ];
     let problems = kinds.into_iter().filter(|(partitions, ..)| !partitions.is_empty());
     let problems = problems.map(|(partitions, severity, kind, state, effect)| {
-        let missing: BTreeSet<i32> = partitions
-            .iter()
-            .flat_map(|(_, partition)| {
-                partition
-                    .replicas
-                    .iter()
-                    .filter(|id| partition.leader < 0 || !partition.isr.contains(id))
-                    .copied()
-            })
-            .collect();
+        // Each missing replica, with the leaders that it lags behind.
+        let mut missing = BTreeMap::<i32, BTreeSet<i32>>::new();
+        for (_, it) in partitions.iter() {
+            for id in it.replicas.iter().filter(|id| it.leader < 0 || !it.isr.contains(id)) {
+                missing.entry(*id).or_default().insert(it.leader);
+            }
+        }
         let plural = if partitions.len() == 1 { "" } else { "s" };
         let known: BTreeMap<i32, Option<String>> = missing
-            .into_iter()
-            .filter_map(|id| Some((id, why_missing(brokers.get(&id)?, &throttles(id, degraded, brokers)))))
+            .keys()
+            .filter_map(|&id| Some((id, why_missing(brokers.get(&id)?, &throttles(id, degraded, brokers)))))
             .collect();
-        let is_unexplained = |id: &i32| known.get(id) == Some(&None);
+        let is_unexplained = |id: &i32| known.get(id) == Some(&None) && missing[id].len() == 1;
         let is_alone = |it: &Partition| {
             it.isr == [it.leader] && it.replicas.iter().any(|id| *id != it.leader && is_unexplained(id))
         };
@@ -439,6 +436,19 @@ mod tests {
         let [Problem { title, cause, .. }] = &named[..] else { panic!("{named:?}") };
         assert_eq!(title, "Readers at a hole may wait for broker 3");
         assert!(cause.contains("t-0 lacks. Start it, or first reassign"), "{cause}");
+    }
+
+    #[test]
+    fn no_leader_is_named_for_a_follower_that_lags_behind_several() {
+        let brokers = [1, 2, 3].map(|id| (id, Broker { state: State::Up, ..Broker::default() })).into();
+        let partitions = [1, 2].map(|leader| {
+            let (replicas, isr) = (vec![leader, 3], vec![leader]);
+            Partition { index: leader, error_code: 0, leader, leader_epoch: 0, replicas, isr }
+        });
+        let mut degraded = Degraded::find(&[]);
+        degraded.under_replicated.extend(partitions.iter().map(|it| ("t", it)));
+        let cause = of_partitions(&degraded, &brokers).remove(0).cause;
+        assert!(cause.starts_with("Broker 3 runs"), "{cause}");
     }
 
     #[test]
