@@ -142,8 +142,8 @@ pub struct FetchPosition {
     pub is_ahead: bool,
 }
 
-/// Where the last response to a pipelining follower ended. The follower may not have those records, so this
-/// cannot be passed as the fetch offset that moves a high watermark.
+/// Where the last response to a pipelining follower ended. The follower may not have those records, so a read
+/// from here has `FetchPosition::is_ahead`, which keeps its offset from moving a high watermark.
 #[derive(Clone, Copy, Debug)]
 pub struct SentOffset(pub Offset);
 
@@ -465,12 +465,8 @@ impl CachedPartition {
             return position;
         }
         // The logs matched when the window opened, and the leader epoch is checked on every read.
-        FetchPosition {
-            offset: self.sent.0,
-            last_fetched_epoch: LeaderEpoch::NONE,
-            is_ahead: true,
-            ..position
-        }
+        let SentOffset(offset) = self.sent;
+        FetchPosition { offset, last_fetched_epoch: LeaderEpoch::NONE, is_ahead: true, ..position }
     }
 
     /// Records whether the partition exists now, and returns whether it ever did.

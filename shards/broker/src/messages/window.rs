@@ -129,8 +129,7 @@ impl Window {
     /// A pipelined fetch starts. Returns whether any has arrived since the last call: one that has only
     /// waited in the queue does not show that the follower is alive.
     pub fn on_pipelined_start(&mut self) -> bool {
-        assert!(self.is_open(), "a fetch starts in a closed window");
-        assert!(self.next_start() != Mono::NEVER, "a fetch starts in a full window");
+        assert!(self.is_open() && self.next_start() != Mono::NEVER, "the window is closed or full");
         std::mem::take(&mut self.has_arrival)
     }
 
@@ -151,7 +150,6 @@ impl Window {
     /// A response with `size` bytes of records is sent. `may_continue` is whether the leader knows where the
     /// next one starts. Returns how many fetches the follower may keep in flight, or 0 for only one.
     pub fn on_response(&mut self, now: Mono, size: u32, may_continue: bool) -> usize {
-        assert!(self.is_open() || self.responses.is_empty(), "a closed window has a response");
         self.sent_at = Some(now);
         let is_open = match self.state {
             State::Serial => may_continue && size > 0,

@@ -502,26 +502,11 @@ impl Fetcher {
                 }
                 let read_at = if is_pipelined { Offset(entry.start_offset) } else { sent.offset };
                 state.on_entry(turn, read_at, entry, is_weighed);
+                let Turn { partitions, node, effects, .. } = turn;
                 let result = if is_pipelined {
-                    turn.partitions.replicate_ahead(
-                        turn.now,
-                        turn.node,
-                        key,
-                        &sent,
-                        entry,
-                        body,
-                        turn.effects,
-                    )
+                    partitions.replicate_ahead(turn.now, node, key, &sent, entry, body, effects)
                 } else if entry.error_code == 0 {
-                    Some(turn.partitions.replicate(
-                        turn.now,
-                        turn.node,
-                        key,
-                        &sent,
-                        entry,
-                        body,
-                        turn.effects,
-                    ))
+                    Some(partitions.replicate(turn.now, node, key, &sent, entry, body, effects))
                 } else {
                     state.mark_dirty(key, &mut self.dirty);
                     self.on_error(turn, key, sent, entry);

@@ -319,6 +319,8 @@ fn a_follower_outside_the_isr_gets_larger_pipelined_responses() {
 fn a_paused_follower_in_the_isr_catches_up_with_more_than_replica_fetch_max_bytes() {
     let mut far =
         Far::new(&[("replica.fetch.max.bytes", "1000"), ("replica.fetch.response.max.bytes", "50000")]);
+    // No throttle applies within the ISR.
+    far.leader.apply(&[set("follower.replication.throttled.replicas", "0:2")]);
     far.commit_ms(&[0; 3]);
     let conn = far.leader.connect(0, PLAIN);
     let mut batch = BatchBuilder::new(Offset(0));
@@ -415,18 +417,17 @@ fn delete_records_does_not_wait_for_the_fetches_in_flight() {
 }
 
 #[test]
-fn a_backlog_is_sent_in_whole_batches_up_to_half_the_bytes_of_one_response() {
+fn a_backlog_is_sent_in_whole_batches_until_half_the_bytes_of_one_response_are_in_flight() {
     let mut far =
         Far::new(&[("replica.fetch.max.bytes", "2500"), ("replica.fetch.response.max.bytes", "20000")]);
-    // A throttled replica's responses keep to `replica.fetch.max.bytes`.
-    far.leader.apply(&[set("follower.replication.throttled.replicas", "0:2")]);
     let before = log(&far.follower).len();
     far.leader.hold().appends = true;
-    (0..30).for_each(|_| _ = send(&mut far.leader, 0, 1, BatchBuilder::new(Offset(0)), &[&"v".repeat(500)]));
+    (0..90).for_each(|_| _ = send(&mut far.leader, 0, 1, BatchBuilder::new(Offset(0)), &[&"v".repeat(500)]));
     far.leader.release();
     far.pass(ROUND_TRIP_MS);
     let size = log(&far.follower).len() - before;
-    assert!((10_000..12_500).contains(&size), "{size} bytes in the first round trip");
+    // Of 50 KB. The last response starts below 10,000 bytes in flight, and may have 20,000.
+    assert!((10_000..30_000).contains(&size), "{size} bytes in the first round trip");
     far.agree();
 }
 
@@ -522,6 +523,22 @@ fn partitions_whose_weights_change_move_together_and_seldom_close_the_window() {
     heavy_counts.dedup();
     assert!(slow_count <= 3, "{slow_count} rounds of writes took over a round trip");
     assert!(heavy_counts.len() <= 4 && heavy_counts.last() >= Some(&30), "{heavy_counts:?}");
+}
+
+#[test]
+fn a_heavy_partition_moves_although_pipelines_keep_ending() {
+    let mut far = Far::new(&[]);
+    for _ in 0..8 {
+        far.tamper_response = |response| response.window = 0;
+        far.commit_ms(&[1]);
+        far.tamper_response = |_| {};
+        far.commit_ms(&[1; 20]);
+        for _ in 0..20 {
+            send(&mut far.leader, 0, 1, BatchBuilder::new(Offset(0)), &[&"v".repeat(13_000)]);
+            far.pass(ROUND_TRIP_MS + 1);
+        }
+    }
+    assert_eq!(far.follower.running().shard(0).expect("it has one").heavy_partitions_count(), 1);
 }
 
 #[test]

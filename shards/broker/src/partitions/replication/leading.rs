@@ -158,12 +158,10 @@ impl Partition {
     /// Kafka rejects a response that is larger than a segment.
     #[inline]
     pub(in crate::partitions) fn size_max_for(&self, params: &FetchParams) -> i32 {
-        match params.by {
-            FetchedBy::Follower(it) if self.isr.has_pipelined && !self.is_throttled_for(it.id) => {
-                params.max_bytes.max(it.share_size)
-            }
-            _ => params.max_bytes,
-        }
+        let FetchedBy::Follower(it) = params.by else { return params.max_bytes };
+        let gets_more =
+            self.isr.has_pipelined && (self.isr.members.contains(&it.id) || !self.is_throttled_for(it.id));
+        if gets_more { params.max_bytes.max(it.share_size) } else { params.max_bytes }
     }
 
     /// Whether a follower's fetches count against a throttle on either side.

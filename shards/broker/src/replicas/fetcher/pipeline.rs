@@ -154,7 +154,9 @@ impl Fetcher {
     pub(super) fn end_pipeline(&mut self, turn: &mut Turn<'_>) {
         let (Some(pipeline), now) = (self.pipeline.take(), turn.now.mono) else { return };
         (self.weighs_from, self.append_deadline) = (now.after_ms(UNWEIGHED_MS), now);
-        self.moves_from = self.moves_from.max(self.weighs_from);
+        if self.moves_from.after_ms(MOVE_INTERVAL_MS) <= now {
+            self.moves_from = self.weighs_from;
+        }
         for write @ &Write { key, end, .. } in &pipeline.writes {
             let Some(state) = self.partitions.get_mut(&key) else { continue };
             state.mark_dirty(key, &mut self.dirty);
@@ -204,16 +206,10 @@ impl Fetcher {
             self.session.advance();
             let written_count = (pipeline.written_count() - pipeline.acknowledged_count) as i32;
             pipeline.acknowledged_count = pipeline.written_count();
-            pipeline.in_flight.push_back(super::send(
-                turn,
-                peer.clone(),
-                &FetchRequest { written_count, ..request },
-            ));
+            let request = FetchRequest { written_count, ..request };
+            pipeline.in_flight.push_back(super::send(turn, peer.clone(), &request));
         }
-        assert!(
-            pipeline.in_flight.len() <= FETCHES_COUNT_MAX + 1,
-            "only the closing fetch exceeds the window"
-        );
+        assert!(pipeline.in_flight.len() <= FETCHES_COUNT_MAX + 1, "only a closing fetch exceeds the window");
         ControlFlow::Break(deadline.filter(|_| pipeline.phase == Phase::Running))
     }
 
