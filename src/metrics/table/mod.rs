@@ -677,7 +677,8 @@ static ROWS: &[Metric] = table! {
     meter("corelog.log:type=Log,name=RepairsPerSec", "logs", |v, out| one(out, sum(v, |core| core.report.faults.repairs)));
     /// Corrupt ranges in this broker's logs that cannot be read.
     gauge("corelog.log:type=Log,name=DamagedRanges", |v, out| one(out, v.partitions.iter().map(|p| p.holes).sum::<u64>())).of_partitions();
-    /// Bytes a second that the log directory's device completes while it is busy, as estimated from its latest write-back and cold reads. Background work gets the part that clients leave.
+    /// Bytes a second that the log directory's device completes while it is busy, as estimated from its
+    /// latest write-back and cold reads. Background work gets the part that clients leave.
     gauge("corelog.log:type=DiskBudget,name=BackgroundBytesPerSec,logDirectory=*", |v, out| {
         for (dir, load) in v.facts.log_dirs.iter().zip(&v.cores[0].report.device_loads) {
             out(&[dir], load.rate.into());
