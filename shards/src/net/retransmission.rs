@@ -6,7 +6,7 @@
 //! connection again. So a connection begins with Linux's timeout, gets the short one after a run of small
 //! responses, and is closed if a series of large ones then keeps meeting slow start.
 //!
-//! Invariant: after such a close, this process shortens the timeout of no further connection of that follower.
+//! Invariant: after such a close, no further connection of that follower gets the short timeout.
 
 use std::collections::BTreeSet;
 use std::sync::{LazyLock, Mutex, PoisonError};
