@@ -56,7 +56,7 @@ pub(super) struct Probes {
     brokers: BTreeMap<BrokerId, Probe>,
     /// The quorum leader to which a request has failed, until that node is heard from or fenced.
     lost_leader: Option<(BrokerId, Loss)>,
-    /// The last dial to each voter that is no broker, as a witness.
+    /// The dial in flight to each voter that is no live broker, as a witness.
     voter_dials: BTreeMap<BrokerId, Token>,
 }
 
@@ -319,9 +319,10 @@ impl Quorum {
     ) {
         if let Ok(conn) = result {
             effects.push(Effect::Close { conn });
-            if let Some((id, _)) = self.probes.voter_dials.iter().find(|(_, dial)| **dial == token) {
-                return self.probes.on_reached(*id);
-            }
+        }
+        let voter = self.probes.voter_dials.extract_if(.., |_, dial| *dial == token).next();
+        if let (Some((id, _)), Ok(_)) = (voter, result) {
+            return self.probes.on_reached(id);
         }
         let found = self.probes.brokers.iter_mut().find_map(|(id, probe)| {
             let index = probe.listeners.iter().position(|listener| listener.dial == Some(token))?;
@@ -353,7 +354,9 @@ impl Quorum {
             listeners.filter(|it| it.was_reached).for_each(|it| it.next = now.mono);
             for voter in self.running.iter().flat_map(|it| it.raft.voters().list()) {
                 let other = voter.key.id;
-                let is_witness = other != self.identity.id && !self.probes.brokers.contains_key(&other);
+                let is_witness = other != self.identity.id
+                    && self.probes.brokers.get(&other).is_none_or(|probe| probe.is_fenced)
+                    && !self.probes.voter_dials.contains_key(&other);
                 if let Some(to) = voter.endpoints.get(&self.identity.raft.listener).filter(|_| is_witness) {
                     let token = self.node.token(Issuer::Quorum);
                     self.probes.voter_dials.insert(other, token);
