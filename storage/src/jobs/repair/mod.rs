@@ -124,7 +124,7 @@ impl Repair {
             let (fifth, is_first) = (space.total_bytes / 5, self.output.is_none());
             let expected = |bytes: u64| bytes.max(fifth.min(self.plan.config.segment_bytes.into()));
             let freed = self.plan.freed_bytes.map(|it| if is_first { expected(it) } else { 0 });
-            let freed_bytes = freed.map_or(0, |bytes| fifth + bytes.min(space.total_bytes));
+            let freed_bytes = freed.map_or(0, |bytes| fifth + bytes.min(space.total_bytes / 2));
             if space.free_bytes < needed_bytes + spare_bytes.min(SPARE_BYTES).max(freed_bytes) {
                 return Err(CleanError::NoSpace { needed_bytes, free_bytes: space.free_bytes });
             }

@@ -284,7 +284,10 @@ impl Partitions {
             let new = || Case { hole: *hole, since: now.mono, ..Case::default() };
             let mut case = known.map_or_else(new, |index| ended.remove(index));
             case.is_settled &= !has_changed;
-            case.incomplete.retain(|_| !has_changed);
+            if has_changed && !(case.incomplete.is_empty() && case.compacted.is_empty()) {
+                // That search has ended at a compacted log, so the others may have a part of the hole.
+                (case.incomplete, case.lacking) = Default::default();
+            }
             if is_due {
                 (case.retry_at, case.backoff_ms) = (now.mono, 0);
             }
