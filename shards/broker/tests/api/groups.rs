@@ -264,9 +264,10 @@ fn load_with_damage_at(byte: usize) {
     bytes[first + byte] ^= 1;
     rig.write(log, &bytes);
     lead(&mut rig, 1, 7);
-    rig.pass(500);
-    assert_eq!(committed(&mut rig, &groups), "b:14 d:14 f:14", "the other replica may have the batch");
     rig.pass(21_000);
+    assert_eq!(committed(&mut rig, &groups), "b:14 d:14 f:14", "the other replica may have the batch");
+    rig.apply(&[partition_in(8, OFFSETS, 0, &[1], &[1], 1)]);
+    rig.pass(2_000);
     assert_eq!(committed(&mut rig, &groups), "b=1,-1 d=-1,-1 f=1,-1");
     assert_eq!(rig.lines("skipped unreadable records while loading a coordinator"), 1);
 }
