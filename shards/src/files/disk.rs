@@ -11,7 +11,7 @@ use std::ops::Range;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use broker::node::activity::{DirActivity, InFlight, Operation};
@@ -22,7 +22,8 @@ use storage::jobs::boot::BootNote;
 use storage::jobs::disk::{self, StdDisk};
 use storage::{Disk, DiskSpace, File, FileRef, OpenMode};
 
-use crate::files::gate::{GRAIN_BYTES, Gate};
+use crate::files::gate::{GRAIN_BYTES, Gate, Permit};
+use crate::files::reads::Read;
 use crate::files::volume::{Access, LockUse, LockUsers, Volume};
 use crate::files::write_back::{Failures, OpenFile};
 use crate::files::{direct, uncached};
@@ -63,6 +64,10 @@ impl LogDir {
 
 /// A background thread's smaller reads go straight to the disk, one at a time.
 const GATED_READ_SIZE_MIN: usize = 64 << 10;
+/// Its larger ones load at least this much at a gate, instead of the kernel's read-ahead.
+pub(super) const LOAD_SIZE: usize = 512 << 10;
+/// So many small reads in a row are of small fetches, which need the kernel's read-ahead.
+const SMALL_READS_COUNT: u64 = 16;
 
 thread_local! {
     static IS_BACKGROUND: Cell<bool> = const { Cell::new(false) };
@@ -83,6 +88,8 @@ struct RealFile {
     /// A read may have gone to the disk, so the page cache may have pages that are not filled yet.
     was_read_cold: AtomicBool,
     reads_ahead: AtomicBool,
+    /// The reads of cores since their last large one.
+    small_reads_count: AtomicU64,
 }
 
 impl RealFile {
@@ -113,6 +120,20 @@ impl RealFile {
         uses_page_cache && (self.is_direct || !is_cached)
     }
 
+    /// Blocks until a background read may start, if it reaches the disk.
+    fn wait_for_read(&self, gate: &Arc<Gate>, position: u64, len: usize) -> Option<Permit> {
+        self.set_read_ahead(false);
+        let size = if self.is_direct { len.min(uncached::READ_BYTES_MAX) } else { len.max(LOAD_SIZE) };
+        let permit = self.reads_disk(position, len).then(|| gate.wait_for_read(size))?;
+        if size > len {
+            let _use = self.use_lock(Access::Read);
+            // The read that needs these bytes reports an error.
+            let _ = self.file().read_at(&mut vec![0; size], position);
+        }
+        Some(permit)
+    }
+
+    /// The kernel's read-ahead bypasses the gate. Once begun, it goes on even after it has been turned off.
     fn set_read_ahead(&self, is_on: bool) {
         if self.reads_ahead.swap(is_on, Ordering::Relaxed) != is_on {
             sys::file::set_read_ahead(self.file().as_raw_fd(), is_on);
@@ -223,18 +244,14 @@ pub fn on_appended(file: &FileRef, range: Range<u64>) {
     }
 }
 
-/// The gate that a core's large read has to pass. The kernel's read-ahead would bypass it, so such a read
-/// turns that off for its file, until another one goes straight to the disk.
-pub fn gate_of_read(file: &FileRef, position: u64, len: usize, is_bulk: bool) -> Option<Arc<Gate>> {
-    let file = real(file)?;
-    let Some(gate) = file.applying_gate().filter(|_| is_bulk) else {
-        file.set_read_ahead(true);
-        return None;
-    };
-    file.reads_disk(position, len).then(|| {
-        file.set_read_ahead(false);
-        Arc::clone(gate)
-    })
+/// The gate that a core's read has to pass. Also decides whether the kernel may read ahead.
+pub fn gate_of_read(read: &Read, is_large: bool) -> Option<Arc<Gate>> {
+    let file = real(&read.file)?;
+    let gate = file.applying_gate();
+    let small_count = if is_large { 0 } else { file.small_reads_count.load(Ordering::Relaxed) + 1 };
+    file.small_reads_count.store(small_count, Ordering::Relaxed);
+    file.set_read_ahead(gate.is_none() || small_count >= SMALL_READS_COUNT);
+    gate.filter(|_| is_large && read.is_bulk && file.reads_disk(read.position, read.len)).cloned()
 }
 
 /// Whether a write-back has failed in the file's log dir, so that no sync of it may succeed.
@@ -254,12 +271,12 @@ pub fn use_lock(file: &FileRef, access: Access) -> Option<LockUse> {
 
 impl File for RealFile {
     fn read_at(&self, buf: &mut [u8], position: u64) -> io::Result<usize> {
-        // A job reads one block at a time, and would be slow without read-ahead.
-        self.set_read_ahead(true);
-        let is_gated = buf.len() >= GATED_READ_SIZE_MIN && IS_BACKGROUND.get();
-        let gate = self.applying_gate().filter(|_| is_gated && self.reads_disk(position, buf.len()));
-        let size = if self.is_direct { buf.len().min(uncached::READ_BYTES_MAX) } else { buf.len() };
-        let _permit = gate.map(|gate| gate.wait_for_read(size));
+        let gate = self.applying_gate();
+        if gate.is_none() {
+            self.set_read_ahead(true);
+        }
+        let gate = gate.filter(|_| buf.len() >= GATED_READ_SIZE_MIN && IS_BACKGROUND.get());
+        let _permit = gate.and_then(|gate| self.wait_for_read(gate, position, buf.len()));
         if let Some(size) = self.read_cached(buf, position) {
             return Ok(size);
         }
@@ -399,6 +416,7 @@ impl RealDisk {
             volume,
             was_read_cold: AtomicBool::new(false),
             reads_ahead: AtomicBool::new(true),
+            small_reads_count: AtomicU64::new(0),
         })
     }
 

@@ -151,10 +151,7 @@ impl Reads {
 
     /// Returns the read if it may start now, and otherwise leaves it at the gate.
     fn pass_gate<B: Backend>(&mut self, index: usize, mut read: Read, backend: &B) -> Option<Read> {
-        if read.len <= SMALL_SIZE_MAX {
-            return Some(read);
-        }
-        let Some(gate) = disk::gate_of_read(&read.file, read.position, read.len, read.is_bulk) else {
+        let Some(gate) = disk::gate_of_read(&read, read.len > SMALL_SIZE_MAX) else {
             // Another reader may have loaded the range meanwhile.
             return Some(Read { permit: None, ..read });
         };

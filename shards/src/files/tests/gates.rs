@@ -94,6 +94,52 @@ fn no_read_waits_on_a_device_without_producers() {
     assert_eq!(start_all(&mut core), 20);
 }
 
+/// A cold file, and the count of its cached bytes. `None` where holes are not cached, or the kernel does not tell.
+fn counted(core: &Core) -> Option<(FileRef, impl Fn() -> u64 + use<>)> {
+    let cached =
+        |file: &FileRef| sys::file::cached(file.get_if_open().unwrap().raw_fd().unwrap(), 0, 64 * MIB);
+    let [file, probe] = ["a/0", "a/1"].map(|name| sparse(core, name));
+    probe.get_if_open().unwrap().read_at(&mut [0], 0).unwrap();
+    if !cached(&probe).is_ok_and(|cached| cached.all > sys::file::page_size()) {
+        skips::not_applicable("needs Linux 6.5, and a file system that reads ahead");
+        return None;
+    }
+    Some((file.clone(), move || cached(&file).unwrap().all))
+}
+
+#[test]
+fn the_kernel_reads_ahead_beside_a_gate_only_for_a_series_of_small_reads() {
+    let mut core = Core::new("gate-ahead", EXT4);
+    watch(&core);
+    let Some((file, cached_size)) = counted(&core) else { return };
+    let page_size = sys::file::page_size();
+    for index in 0..40 {
+        core.files.read(Token::NONE, file.clone(), index * page_size, 4096, true);
+        start_all(&mut core);
+        // The check of a log's end is such a job.
+        file.get_if_open().unwrap().read_at(&mut [0; 4], 0).unwrap();
+        core.complete();
+        assert!(index >= 10 || cached_size() == (index + 1) * page_size, "{} at {index}", cached_size());
+    }
+    assert!(cached_size() > 40 * page_size);
+}
+
+#[test]
+fn background_work_reads_ahead_only_what_has_passed_the_gate() {
+    let core = Core::new("gate-jobs", EXT4);
+    watch(&core);
+    let Some((file, cached_size)) = counted(&core) else { return };
+    let job = std::thread::spawn(move || {
+        disk::gate_this_thread();
+        let mut block = vec![0; 128 << 10];
+        for position in (0..=MIB).step_by(block.len()) {
+            assert_eq!(file.get_if_open().unwrap().read_at(&mut block, position).unwrap(), block.len());
+        }
+    });
+    job.join().unwrap();
+    assert_eq!(cached_size(), MIB + disk::LOAD_SIZE as u64);
+}
+
 #[test]
 fn a_sync_waits_for_the_write_back_of_its_file_unless_the_gate_is_stuck() {
     let core = Core::new("gate-sync", EXT4);
