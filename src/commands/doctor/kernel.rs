@@ -117,6 +117,7 @@ pub fn sysctls(host: &Host) -> impl Iterator<Item = Finding> {
     let rows = table::all().filter(|setting| setting.file.starts_with("/proc/sys/"));
     let findings = rows.map(|setting| match setting.name {
         "net.ipv4.tcp_rto_min_us" => retransmission_timeout(host, &setting).optional(),
+        "vm.dirty_background_bytes" => sysctl(host, &setting).optional(),
         _ => sysctl(host, &setting),
     });
     findings.chain(congestion_control(host))

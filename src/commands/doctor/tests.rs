@@ -143,8 +143,6 @@ fn untuned_host_gets_advice_with_reasons() {
         ("/proc/irq/30/effective_affinity_list", "5"),
         ("/proc/swaps", "Filename Type\n/swap file"),
         ("/proc/sys/vm/swappiness", "60"),
-        ("/proc/sys/vm/dirty_background_bytes", "0"),
-        ("/proc/sys/vm/dirty_background_ratio", "10"),
         ("/proc/sys/net/ipv4/tcp_wmem", "4096\t16384\t65536"),
     ] {
         fake.write(file, text);
@@ -201,14 +199,11 @@ fn untuned_host_gets_advice_with_reasons() {
         warning  vm.swappiness: 60, and swap is on
                    Why: The kernel should drop page cache before it swaps the broker out.
                    Change: sysctl -w vm.swappiness=1
-        warning  vm.dirty_background_bytes: about 1638400000, through vm.dirty_background_ratio
-                   Why: Write-back that starts early keeps each fsync and segment roll short.
-                   Change: sysctl -w vm.dirty_background_bytes=67108864
         warning  net.ipv4.tcp_wmem: 4096 16384 65536
                    Why: The last number bounds a send buffer between nodes, or one that is set to -1.
                    Change: sysctl -w 'net.ipv4.tcp_wmem=4096 65536 16777216'
 
-        Problems: 1, warnings: 17, ok: 0, skipped: 0.
+        Problems: 1, warnings: 16, ok: 0, skipped: 0.
         The commands need root and last until a reboot; /etc/sysctl.d and /etc/tmpfiles.d make them permanent.
     "#]].assert_eq(&text(&findings));
 }
@@ -328,6 +323,18 @@ fn appends_to_a_device_with_stable_writes_are_not_said_to_be_refused() {
     assert!(text(&fake.findings()).contains("worker threads write all, since the device has stable writes"));
     std::fs::remove_file(fake.host.path("/sys/block/md0/queue/stable_writes")).unwrap();
     assert_eq!(fake.summary(), ("skipped appends".to_owned(), 0));
+}
+
+#[test]
+fn early_flusher_is_named_without_a_new_exit_code() {
+    let fake = Fake::new("flusher");
+    for (bytes, ratio, is_named) in [("67108864", "0", true), ("0", "1", true), ("0", "10", false)] {
+        fake.write("/proc/sys/vm/dirty_background_bytes", bytes);
+        fake.write("/proc/sys/vm/dirty_background_ratio", ratio);
+        let findings = fake.findings();
+        assert_eq!(text(&findings).contains("sysctl -w vm.dirty_background_bytes=2147483648"), is_named);
+        assert_eq!(exit_code(&findings), 0);
+    }
 }
 
 #[test]
