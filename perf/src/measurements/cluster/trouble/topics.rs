@@ -3,7 +3,6 @@
 use std::fs::{self, File};
 use std::io;
 
-use protocol::ErrorCode;
 use protocol::client::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
@@ -11,6 +10,7 @@ use protocol::client::create_topics::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
 use protocol::client::elect_leaders::ElectLeadersRequest;
+use protocol::{ErrorCode, Timestamp};
 
 use crate::generator::produce::{self, ProduceLoad, Until};
 use crate::generator::template::{Batch, Topic};
@@ -145,6 +145,11 @@ impl Placed {
         until("the preferred leaders lead", || {
             cluster.running().all(|node| placed.elect(node)).then_some(())
         })?;
+        // Kafka's metadata names a leader before that broker has opened the log.
+        for (index, ids) in (0..).zip(&placed.replicas) {
+            let mut leader = connect(cluster.plans[ids[0] as usize].address())?;
+            until("the leader serves", || leader.list_offset(&placed.topic.name, index, Timestamp(-1)).ok())?;
+        }
         Ok(placed)
     }
 
