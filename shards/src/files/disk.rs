@@ -23,7 +23,6 @@ use storage::jobs::disk::{self, StdDisk};
 use storage::{Disk, DiskSpace, File, FileRef, OpenMode};
 
 use crate::files::gate::{GRAIN_BYTES, Gate, Permit};
-use crate::files::reads::Read;
 use crate::files::volume::{Access, LockUse, LockUsers, Volume};
 use crate::files::write_back::{Failures, OpenFile};
 use crate::files::{direct, uncached};
@@ -244,14 +243,18 @@ pub fn on_appended(file: &FileRef, range: Range<u64>) {
     }
 }
 
-/// The gate that a core's read has to pass. Also decides whether the kernel may read ahead.
-pub fn gate_of_read(read: &Read, is_large: bool) -> Option<Arc<Gate>> {
-    let file = real(&read.file)?;
-    let gate = file.applying_gate();
+/// Called before a core's read. Decides whether the kernel may read ahead.
+pub fn on_read(file: &FileRef, is_large: bool) {
+    let Some(file) = real(file) else { return };
     let small_count = if is_large { 0 } else { file.small_reads_count.load(Ordering::Relaxed) + 1 };
     file.small_reads_count.store(small_count, Ordering::Relaxed);
-    file.set_read_ahead(gate.is_none() || small_count >= SMALL_READS_COUNT);
-    gate.filter(|_| is_large && read.is_bulk && file.reads_disk(read.position, read.len)).cloned()
+    file.set_read_ahead(file.applying_gate().is_none() || small_count >= SMALL_READS_COUNT);
+}
+
+/// The gate that a core's large bulk read has to pass.
+pub fn gate_of_read(file: &FileRef, position: u64, len: usize) -> Option<Arc<Gate>> {
+    let file = real(file)?;
+    file.applying_gate().filter(|_| file.reads_disk(position, len)).cloned()
 }
 
 /// Whether a write-back has failed in the file's log dir, so that no sync of it may succeed.

@@ -151,7 +151,12 @@ impl Reads {
 
     /// Returns the read if it may start now, and otherwise leaves it at the gate.
     fn pass_gate<B: Backend>(&mut self, index: usize, mut read: Read, backend: &B) -> Option<Read> {
-        let Some(gate) = disk::gate_of_read(&read, read.len > SMALL_SIZE_MAX) else {
+        let is_large = read.len > SMALL_SIZE_MAX;
+        disk::on_read(&read.file, is_large);
+        if !(is_large && read.is_bulk) {
+            return Some(read);
+        }
+        let Some(gate) = disk::gate_of_read(&read.file, read.position, read.len) else {
             // Another reader may have loaded the range meanwhile.
             return Some(Read { permit: None, ..read });
         };

@@ -94,7 +94,7 @@ fn no_read_waits_on_a_device_without_producers() {
     assert_eq!(start_all(&mut core), 20);
 }
 
-/// A cold file, and the count of its cached bytes. `None` where holes are not cached, or the kernel does not tell.
+/// A cold file, and the count of its cached bytes. `None` where the kernel shows no read-ahead in it.
 fn counted(core: &Core) -> Option<(FileRef, impl Fn() -> u64 + use<>)> {
     let cached =
         |file: &FileRef| sys::file::cached(file.get_if_open().unwrap().raw_fd().unwrap(), 0, 64 * MIB);
