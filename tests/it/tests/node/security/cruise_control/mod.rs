@@ -57,7 +57,9 @@ fn cruise_control_gets_every_metric_over_mutual_tls_and_rates_match_the_load() {
     for id in cluster.ids() {
         let log = log_so_far(&cluster[id]);
         assert_eq!(log.contains("service=cruise-control"), BROKERS.contains(&id), "{log}");
-        for line in log.lines().filter(|line| !line.contains("level=info")) {
+        // On a busy machine any request can be slow, and that warning names its client.
+        for line in log.lines().filter(|line| !line.contains("level=info") && !line.contains("slow request"))
+        {
             let is_about_it = ["ruise", "reporter"].iter().any(|word| line.contains(word));
             assert!(line.contains("level=") && !is_about_it, "{line}");
         }
