@@ -10,7 +10,7 @@
 //!   thousand idle partitions cost none.
 
 use std::fmt;
-use std::io::{self, IoSlice};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -23,8 +23,6 @@ pub trait File: Send + Sync {
     fn read_at(&self, buf: &mut [u8], position: u64) -> io::Result<usize>;
     /// Writes all of `bytes` or fails; after a failure any part may have been written.
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<()>;
-    /// Writes as many bytes as one system call accepts.
-    fn write_vectored_at(&self, bytes: &[IoSlice<'_>], position: u64) -> io::Result<usize>;
     /// Called before a sync that no client waits for. Returns when the dirty pages have been handed to the
     /// disk in small pieces, or sooner. It makes nothing durable.
     fn wait_for_write_back(&self) {}

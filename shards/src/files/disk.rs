@@ -6,7 +6,7 @@
 use std::any::Any;
 use std::cell::Cell;
 use std::fs;
-use std::io::{self, IoSlice};
+use std::io;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
@@ -296,11 +296,6 @@ impl File for RealFile {
         self.file().write_all_at(bytes, position)?;
         self.on_written(position..position + bytes.len() as u64);
         Ok(())
-    }
-
-    fn write_vectored_at(&self, bytes: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
-        let _in_flight = self.begin(Operation::Write);
-        sys::file::pwritev(self.file().as_raw_fd(), bytes, position)
     }
 
     fn wait_for_write_back(&self) {

@@ -8,7 +8,7 @@
 //!   file, up to [`COPY_BYTES_MAX`].
 
 use std::collections::BTreeMap;
-use std::io::{self, ErrorKind, IoSlice};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -232,11 +232,6 @@ impl File for Opened {
         }
         own[from..end].copy_from_slice(bytes);
         Ok(())
-    }
-
-    fn write_vectored_at(&self, bytes: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
-        let Some(first) = bytes.iter().find(|slice| !slice.is_empty()) else { return Ok(0) };
-        self.write_at(first, position).map(|()| first.len())
     }
 
     fn sync_data(&self) -> io::Result<()> {

@@ -2,7 +2,7 @@
 //! type for other system calls, and delegates directory operations to this module.
 
 use std::fs;
-use std::io::{self, ErrorKind, IoSlice};
+use std::io::{self, ErrorKind};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -31,11 +31,6 @@ impl File for StdFile {
 
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
         FileExt::write_all_at(&self.0, bytes, position)
-    }
-
-    fn write_vectored_at(&self, bytes: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
-        let first = bytes.iter().find(|slice| !slice.is_empty());
-        first.map_or(Ok(0), |slice| FileExt::write_at(&self.0, slice, position))
     }
 
     fn sync_data(&self) -> io::Result<()> {

@@ -5,7 +5,7 @@
 //! prefix of the directory changes, as a journaling filesystem does, or optionally any subset.
 
 use std::collections::BTreeMap;
-use std::io::{self, ErrorKind, IoSlice};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
@@ -202,12 +202,6 @@ impl File for MemFile {
         }
         node.bytes[position as usize..end].copy_from_slice(bytes);
         if fail { Err(ErrorKind::StorageFull.into()) } else { Ok(()) }
-    }
-
-    fn write_vectored_at(&self, bytes: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
-        let all: Vec<u8> = bytes.iter().flat_map(|slice| slice.iter().copied()).collect();
-        self.write_at(&all, position)?;
-        Ok(all.len())
     }
 
     fn sync_data(&self) -> io::Result<()> {

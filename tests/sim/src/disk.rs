@@ -11,7 +11,7 @@
 //! - Corruption at rest ([`SimDisk::rot`]) is silent, and no crash restores the old bytes.
 
 use std::collections::BTreeMap;
-use std::io::{self, ErrorKind, IoSlice};
+use std::io::{self, ErrorKind};
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -476,13 +476,6 @@ impl File for SimFile {
 
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
         self.state()?.write(self.inode, &self.path, bytes, position)
-    }
-
-    fn write_vectored_at(&self, bytes: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
-        let mut all = Vec::new();
-        bytes.iter().for_each(|slice| all.extend_from_slice(slice));
-        self.write_at(&all, position)?;
-        Ok(all.len())
     }
 
     fn sync_data(&self) -> io::Result<()> {
