@@ -44,24 +44,31 @@ pub struct Timeout {
     /// All large responses, or with the short timeout those of the current series that met slow start.
     large_count: u32,
     large_at: Mono,
+    /// The kernel has taken only a part of a large response.
+    is_partly_sent: bool,
 }
 
 impl Timeout {
     pub fn new(follower: BrokerId, now: Mono) -> Self {
         let small_counts_from = Some(now.after(2 * SERIES_GAP_MAX));
-        Self { follower, small_counts_from, small_count: 0, large_count: 0, large_at: Mono(0) }
+        Self { follower, small_counts_from, small_count: 0, large_count: 0, large_at: Mono(0), is_partly_sent: false }
     }
 
-    /// The kernel has just taken `size` bytes. Returns whether the follower should connect again.
+    /// The kernel has just taken `size` bytes, which were the last ones if `is_all`. Returns whether the
+    /// follower should connect again.
     #[inline]
     pub fn on_sent(
         &mut self,
-        (size, now): (usize, Mono),
+        (size, is_all): (usize, bool),
+        now: Mono,
         shorten: impl FnOnce() -> bool,
         info: impl FnOnce() -> Option<TcpInfo>,
     ) -> bool {
         let closed = || CLOSED.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_rest = self.is_partly_sent;
+        self.is_partly_sent = !is_all && (is_rest || size >= LARGE_SIZE_MIN);
         match &mut self.small_counts_from {
+            Some(_) if is_rest => {}
             Some(from) if size >= LARGE_SIZE_MIN => {
                 (self.small_count, self.large_count) = (0, self.large_count.saturating_add(1));
                 // The first response of a fetch session may be large without any records.
@@ -104,6 +111,8 @@ mod tests {
 
     /// A count of sends, their size, and the milliseconds before each.
     type Sends = (u32, usize, i64);
+    /// The size of a send that leaves a rest.
+    const PART: usize = 700_000;
     const SMALL: Sends = (300, 200, 10);
     const LASTING_SMALL: Sends = (1000, 200, 1000);
     const BATCHES: Sends = (11, 100_000, 150);
@@ -123,7 +132,7 @@ mod tests {
                 changes.push("shorten");
                 true
             };
-            if timeout.on_sent((size, now), shorten, info) {
+            if timeout.on_sent((size, size != PART), now, shorten, info) {
                 changes.push("close");
                 timeout = Timeout::new(BrokerId(follower), now);
             }
@@ -136,6 +145,7 @@ mod tests {
         for (sends, is_shortened, why) in [
             (&[SMALL][..], true, "only small ones"),
             (&[(1, 100_000, 0), SMALL], true, "one large response"),
+            (&[(16, PART, 20), (1, 100_000, 20), SMALL], true, "one that takes many sends"),
             (&[(3, 100_000, 150), LASTING_SMALL], true, "a heavy partition has left"),
             (&[(2, 100_000, 1500), (1500, 200, 10), (900, 21, 500), (9, 200, 10)], false, "a light one has"),
             (&[(1000, 21, 500), BATCHES, LASTING_SMALL, BATCHES], false, "a series"),

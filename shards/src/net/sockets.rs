@@ -566,7 +566,8 @@ impl Sockets {
         }
         let (timeout, fd) = (conn.link.as_mut().and_then(|it| it.timeout.as_mut()), &conn.transport.socket);
         let shorten = || tcp::shorten_retransmission_timeout(fd);
-        if timeout.is_some_and(|it| it.on_sent((moved, now), shorten, || tcp::info(fd.as_fd()))) {
+        let sent = (moved, outcome == Flushed::All);
+        if timeout.is_some_and(|it| it.on_sent(sent, now, shorten, || tcp::info(fd.as_fd()))) {
             return self.close(id, Ended::SlowStarts, backend, events);
         }
         conn.active_at = now;
