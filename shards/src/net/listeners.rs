@@ -183,8 +183,9 @@ impl Sockets {
         let failed = |error| StartError::Bind { listener: listener.name.clone(), address, error };
         let socket = listen(address, self.backlog, self.receive_buffer).map_err(failed)?;
         if listener.for_controller {
-            // Accepted connections inherit it, so it holds from their first response on.
+            // Accepted connections inherit both, so they hold from their first response on.
             sys::tcp::shorten_retransmission_timeout(&socket);
+            sys::tcp::hasten_acknowledgements(&socket);
         }
         Ok(socket)
     }
