@@ -126,14 +126,14 @@ fn mount_options(mount: &Mount) -> Vec<Finding> {
             _ => continue,
         });
     }
+    if findings.len() > 1 {
+        findings.retain(|finding| finding.advice.is_some());
+    }
     if mount.kind == "ext4" && !mount.options.iter().any(|option| option == "lazytime") {
         let why =
             "An append updates its file's time, and can then wait for the journal behind the disk's queue.";
         let finding = Finding::ok(setting.name, "no lazytime");
         findings.push(finding.warn(why, &format!("mount {point} with lazytime")).optional());
-    }
-    if findings.len() > 1 {
-        findings.retain(|finding| finding.advice.is_some());
     }
     findings
 }

@@ -251,6 +251,8 @@ fn ext4_without_lazytime_is_named_without_changing_the_exit_code() {
         let report = text(&fake.findings());
         assert_eq!(report.contains("Change: mount /mnt/big disk with lazytime"), is_named, "{report}");
         assert_eq!(fake.summary(), (String::new(), 0));
+        let first = fake.findings().into_iter().find(|finding| finding.check == "mount-options");
+        assert_eq!(first.unwrap().found, "noatime");
     }
 }
 
