@@ -116,6 +116,29 @@ fn readers_wait_for_a_follower_whose_log_ends_within_the_hole() {
     check_wait_and_way_out(&mut pair);
 }
 
+/// Broker 2 responds for broker 3 too. That one lacks the records at first, and later copies them.
+#[test]
+fn the_other_replicas_are_asked_again_when_one_is_reassigned_away() {
+    let segments: &[&[i64]] = &[&[0, 1], &[2], &[3]];
+    let mut pair = compacted(segments, segments);
+    pair.apply(&[set("cleanup.policy", "delete"), partition_in(7, 1, 0, &[1, 2, 3], &[1], 1)]);
+    pair.one.apply(&[fenced(2, true)]);
+    pair.tamper = |response| {
+        for data in response.responses.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            if data.records.take_if(|records| !records.is_empty()).is_some() {
+                data.error_code = 1;
+            }
+        }
+    };
+    lose(&mut pair.one, &[0]);
+    pair.pass(3_000);
+    assert_eq!(pair.one.lines(WAITS), 1);
+    pair.tamper = |_| {};
+    pair.one.apply(&[partition_in(8, 1, 0, &[1, 3], &[1], 1)]);
+    pair.pass(3_000);
+    assert_eq!((&*batches(&log(&pair.one)), pair.one.lines(LOST)), ("0@5 1@5 2@5 3@5", 0));
+}
+
 /// Broker 2 responds for broker 3 too, which lacks the hole's records and may have the oldest ones.
 #[test]
 fn a_leader_starts_no_later_than_an_in_sync_follower_that_shares_its_hole() {
@@ -223,17 +246,29 @@ fn a_leader_repairs_from_a_returning_replica_whose_log_ends_within_the_hole() {
 /// replica has compacted both away.
 #[test]
 fn a_loading_coordinator_starts_again_when_its_log_is_replaced() {
-    assert_eq!(offsets_after_replacement(true), [-1, 7]);
+    assert_eq!(offsets_after_replacement(Coordinator::Loading), [-1, 7]);
 }
 
 /// The new log lacks the first offset commit, so a reload would show.
 #[test]
 fn a_serving_coordinator_keeps_its_state_when_its_log_is_replaced() {
-    assert_eq!(offsets_after_replacement(false), [7, 7]);
+    assert_eq!(offsets_after_replacement(Coordinator::Serving), [7, 7]);
+}
+
+#[test]
+fn a_coordinator_that_has_loaded_past_a_lost_hole_loads_again_after_its_repair() {
+    assert_eq!(offsets_after_replacement(Coordinator::PastTheHole), [-1, 7]);
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Coordinator {
+    Loading,
+    Serving,
+    PastTheHole,
 }
 
 /// The committed offsets of two partitions, after a hole at offset 1 of the coordinator's log is repaired.
-fn offsets_after_replacement(is_loading: bool) -> Vec<i64> {
+fn offsets_after_replacement(coordinator: Coordinator) -> Vec<i64> {
     const TOPIC: &str = "__consumer_offsets";
     let mut pair = Pair::new(&SETTINGS);
     pair.apply(&[
@@ -250,12 +285,21 @@ fn offsets_after_replacement(is_loading: bool) -> Vec<i64> {
     let file = |base: i64, suffix: &str, bytes: Vec<u8>| (format!("{TOPIC}-0/{base:020}.{suffix}"), bytes);
     let last = file(3, "log", commit(3, 2));
     let twos = vec![file(0, "log", commit(2, 1)), last.clone()];
+    let is_loading = coordinator != Coordinator::Serving;
     let second = if is_loading { file(1, "lost.deleted", Vec::new()) } else { file(1, "log", commit(1, 3)) };
     let path = pair.one.path(&second.0);
     let ones = vec![file(0, "log", commit(0, 0)), second, file(2, "log", commit(2, 1)), last];
     restart_with(&mut pair.two, twos);
     restart_with(&mut pair.one, ones);
     pair.one.pass(500);
+    if coordinator == Coordinator::PastTheHole {
+        for (epoch, replicas) in [(7, &[1][..]), (8, &[1, 2])] {
+            pair.one.apply(&[partition_in(epoch, 2, 0, replicas, &[1], 1)]);
+            pair.one.pass(500);
+        }
+        pair.two.apply(&[partition_in(8, 2, 0, &[1, 2], &[1], 1)]);
+        assert_eq!(pair.one.lines(LOST), 1);
+    }
     if !is_loading {
         pair.one.disk().rot(&path, |bytes| bytes[65] ^= 1);
         let mut request = fetch(1);

@@ -75,10 +75,20 @@ struct Damaged {
     io_errors_count: u32,
     /// A leader resigns for its repair no earlier than this.
     may_resign_at: Mono,
-    /// The partition epoch, and the replicas that are online.
-    seen: (i32, Vec<BrokerId>),
+    /// A coordinator may have loaded the log without the records of a hole.
+    was_lost: bool,
+    seen: Seen,
     /// The one timer that counts. Whatever waits for a later time arms it again when it fires.
     check_at: Option<Mono>,
+}
+
+/// A partition's metadata.
+#[derive(Clone, Default, PartialEq)]
+struct Seen {
+    partition_epoch: i32,
+    replicas: Vec<BrokerId>,
+    /// The other replicas that can be asked, the in-sync ones first.
+    online: Vec<BrokerId>,
 }
 
 /// What the repairs of one hole have found out.
@@ -234,7 +244,7 @@ impl Partitions {
         let is_due = |case: &&mut Case| {
             let may_be_remote = Some(case.hole.end) <= start.copied_end
                 && now.mono < case.since.after_ms(REMOTE_INDEX_MS_MAX);
-            !(case.is_settled || damaged.seen.1.is_empty() || may_be_remote)
+            !(case.is_settled || damaged.seen.online.is_empty() || may_be_remote)
         };
         // Whether a compacted log can take a refill depends on what it has after the hole.
         let order =
@@ -271,12 +281,12 @@ impl Partitions {
             image.replicas.iter().copied().filter(|id| *id != own && is_online(node, image, *id)),
         );
         online.sort_by_key(|id| !image.isr.contains(id));
-        let seen = (image.partition_epoch, online);
-        let has_changed = damaged.seen != seen;
+        let seen = Seen { partition_epoch: image.partition_epoch, replicas: image.replicas.to_vec(), online };
+        let (has_changed, is_reassigned) = (damaged.seen != seen, damaged.seen.replicas != seen.replicas);
         damaged.seen = seen;
         let (mut ended, mut lost) = (std::mem::take(&mut damaged.cases), Vec::new());
-        // A repair that has failed at unknown corruption gets further once that is a hole. No change of the
-        // other replicas shortens the pause after a failure.
+        // A repair that has failed at unknown corruption gets further once that is a hole. No election
+        // shortens the pause after a failure.
         let is_due =
             ended.len() != partition.log.holes().len() || (has_changed && damaged.failures_count == 0);
         for hole in partition.log.holes() {
@@ -284,11 +294,14 @@ impl Partitions {
             let new = || Case { hole: *hole, since: now.mono, ..Case::default() };
             let mut case = known.map_or_else(new, |index| ended.remove(index));
             case.is_settled &= !has_changed;
-            if has_changed && !(case.incomplete.is_empty() && case.compacted.is_empty()) {
-                // That search has ended at a compacted log, so the others may have a part of the hole.
+            // After a search that has ended at a compacted log, the others may have a part of the hole. And they
+            // may have copied it from a replica that leaves.
+            let is_outdated = (has_changed && !(case.incomplete.is_empty() && case.compacted.is_empty()))
+                || (is_reassigned && !partition.log.is_lost(hole));
+            if is_outdated {
                 (case.incomplete, case.lacking) = Default::default();
             }
-            if is_due {
+            if is_due || is_outdated {
                 (case.retry_at, case.backoff_ms) = (now.mono, 0);
             }
             let is_awaited = |id: &BrokerId| *id != own && !case.lacking.contains(id);
@@ -297,7 +310,8 @@ impl Partitions {
             if awaited.is_empty() && !partition.log.is_lost(hole) {
                 node.log_limiter.log(now.mono, effects, Level::Error, LOST, || hole_fields(partition, hole));
             }
-            let may_supply = |id: &BrokerId| damaged.seen.1.contains(id) && !case.incomplete.contains(id);
+            let may_supply =
+                |id: &BrokerId| damaged.seen.online.contains(id) && !case.incomplete.contains(id);
             let named = if awaited.iter().any(may_supply) { Vec::new() } else { awaited };
             if !named.is_empty() && named != case.logged {
                 let brokers = Vec::from_iter(named.iter().map(BrokerId::to_string)).join(",");
@@ -310,6 +324,7 @@ impl Partitions {
         if !damaged.cases.is_empty() || !ended.is_empty() {
             partition.cleaner.on_holes_changed();
         }
+        damaged.was_lost |= !lost.is_empty();
         partition.log.set_lost(lost);
         if !ended.is_empty() {
             let ended = Vec::from_iter(ended.iter().map(|case| case.hole));
@@ -336,7 +351,9 @@ impl Partitions {
         if let Some(Damaged { cases, seen, .. }) = damaged.get_mut(&key)
             && let Some(case) = cases.iter_mut().find(|case| case.hole.is_same(&run.hole))
         {
-            case.on_outcome(now.mono, outcome);
+            let is_outdated =
+                seen.replicas != run.seen.replicas && matches!(outcome, Outcome::Searched { .. });
+            case.on_outcome(now.mono, if is_outdated { Outcome::Cancelled } else { outcome });
             // A replica may have returned meanwhile.
             case.is_settled &= *seen == run.seen;
         }

@@ -28,6 +28,7 @@ use storage::log::repair::{Correcting, Refill};
 use storage::work::Replace;
 use storage::{Disk, LogConfig};
 
+use super::Seen;
 use super::search::{Finding, Search, Witness};
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
@@ -67,7 +68,7 @@ pub(super) struct Run {
     pub dir: u16,
     pub hole: Hole,
     /// `Damaged::seen` at its start.
-    pub seen: (i32, Vec<BrokerId>),
+    pub seen: Seen,
     pub holds_retention_until: Mono,
     stage: Stage,
     search: Search,
@@ -120,13 +121,8 @@ pub(super) enum Outcome {
 
 impl Run {
     /// Searches the replicas that are online, or replaces the log with that of `whole`.
-    pub fn new(
-        partition: &Partition,
-        hole: Hole,
-        seen: &(i32, Vec<BrokerId>),
-        whole: Option<BrokerId>,
-    ) -> Self {
-        let (log, ids) = (&partition.log, if whole.is_some() { whole.as_slice() } else { &seen.1 });
+    pub fn new(partition: &Partition, hole: Hole, seen: &Seen, whole: Option<BrokerId>) -> Self {
+        let (log, ids) = (&partition.log, if whole.is_some() { whole.as_slice() } else { &seen.online });
         let mut search = Search::new(&hole, log.log_start(), log.config().has_gaps, ids);
         search.refill = whole.map_or(search.refill, |_| Refill::Whole);
         Self {
@@ -477,12 +473,19 @@ impl Partitions {
         node.log_limiter.log(now.mono, effects, Level::Info, message, || hole_fields(partition, &run.hole));
         // The last stable offset may have moved.
         partition.fire(&mut self.fired);
-        if repair.plan.refill == Refill::Whole {
+        let damaged = self.replication.repairs.damaged.entry(key).or_default();
+        if damaged.was_lost
+            && matches!(partition.role, Role::Leader(_))
+            && partition.log.config().has_live_start
+        {
+            // Its coordinator loads again.
+            partition.notify_subscribers(PartitionChange::Resigned, &mut self.responses);
+            partition.notify_subscribers(partition.current_state(), &mut self.responses);
+        } else if repair.plan.refill == Refill::Whole {
             partition.notify_subscribers(PartitionChange::Replaced, &mut self.responses);
         }
         let needs_copy =
             |it: &Hole| it.segment == run.hole.segment && it.has_bytes() && awaited.contains(&it.end);
-        let damaged = self.replication.repairs.damaged.entry(key).or_default();
         damaged.io_errors_count = 0;
         if partition.log.holes().iter().any(needs_copy) {
             self.on_repair_setback(now, node, key, Cause::FailedRepair, effects);
