@@ -195,7 +195,7 @@ impl Probes {
         self.on_reached(id);
     }
 
-    /// This host reaches node `id`, so the next refusal of another broker counts.
+    /// This host is in contact with node `id`, so the next refusal of another broker counts.
     fn on_reached(&mut self, id: BrokerId) {
         for (other, probe) in &mut self.brokers {
             if *other == id {
@@ -354,9 +354,8 @@ impl Quorum {
             listeners.filter(|it| it.was_reached).for_each(|it| it.next = now.mono);
             for voter in self.running.iter().flat_map(|it| it.raft.voters().list()) {
                 let other = voter.key.id;
-                let is_witness = other != self.identity.id
-                    && self.probes.brokers.get(&other).is_none_or(|probe| probe.is_fenced)
-                    && !self.probes.voter_dials.contains_key(&other);
+                let is_witness =
+                    other != self.identity.id && other != id && !self.probes.voter_dials.contains_key(&other);
                 if let Some(to) = voter.endpoints.get(&self.identity.raft.listener).filter(|_| is_witness) {
                     let token = self.node.token(Issuer::Quorum);
                     self.probes.voter_dials.insert(other, token);
