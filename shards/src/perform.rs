@@ -96,7 +96,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.files.sync(token, file, &mut self.backend, &mut self.events);
             }
             Effect::Read { token, file, position, len, is_bulk } => {
-                // The read sees earlier appends, since reads start at the end of the turn.
+                // Reads start at the end of the turn, after the appends that are written inline.
                 self.files.read(token, file, position, len, is_bulk);
             }
             Effect::CheckCache { token, ranges } => {

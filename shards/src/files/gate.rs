@@ -40,8 +40,6 @@ pub const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const WRITES_COUNT_MAX: usize = 16;
 /// A sync leaves the gate if no piece has ended for this long.
 const STALL_MS: i64 = 1_000;
-/// After [`DiskBudget::hurry`], no sync waits for this long.
-const HURRY_MS: i64 = 5_000;
 
 type Reader = Box<dyn FnOnce(Permit) + Send>;
 type Change = Box<dyn FnOnce(&mut State, Mono) + Send>;
@@ -59,7 +57,8 @@ pub struct Gate {
 struct State {
     queue: Queue<OpenFile, Reader>,
     written_at: Mono,
-    hurried_until: Mono,
+    /// The syncs that waited at the last [`DiskBudget::hurry`] leave.
+    hurried_at: Mono,
 }
 
 /// A read's part of the window, until it is dropped.
@@ -129,7 +128,7 @@ impl Gate {
         while self.update(|state, now| {
             while keys.pop_if(|key| !state.queue.is_awaited(*key)).is_some() {}
             let is_stalled = state.written_at.max(began).after_ms(STALL_MS) <= now;
-            let must_leave = is_stalled || now < state.hurried_until || state.queue.window.is_queue_foreign();
+            let must_leave = is_stalled || began <= state.hurried_at || state.queue.window.is_queue_foreign();
             !keys.is_empty() && !must_leave
         }) {
             std::thread::sleep(Duration::from_millis(2));
@@ -217,7 +216,7 @@ impl Gate {
         if let Some(budget) = self.budget.get() {
             budget.set_load(state.queue.load());
             if budget.take_hurry() {
-                state.hurried_until = now.after_ms(HURRY_MS);
+                state.hurried_at = now;
             }
         }
         drop(state);

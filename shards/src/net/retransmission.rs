@@ -51,7 +51,14 @@ pub struct Timeout {
 impl Timeout {
     pub fn new(follower: BrokerId, now: Mono) -> Self {
         let small_counts_from = Some(now.after(2 * SERIES_GAP_MAX));
-        Self { follower, small_counts_from, small_count: 0, large_count: 0, large_at: Mono(0), is_partly_sent: false }
+        Self {
+            follower,
+            small_counts_from,
+            small_count: 0,
+            large_count: 0,
+            large_at: Mono(0),
+            is_partly_sent: false,
+        }
     }
 
     /// The kernel has just taken `size` bytes, which were the last ones if `is_all`. Returns whether the

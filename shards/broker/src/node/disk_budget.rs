@@ -93,8 +93,8 @@ impl DiskBudget {
             .for_each(|(field, it)| field.store(it, Relaxed));
     }
 
-    /// A client waits for file work, which may be queued after the sync of a rolled segment. Such syncs then
-    /// leave the gate.
+    /// A client waits for file work, which may be queued after the sync of a rolled segment. The syncs that
+    /// wait at the gate then leave it.
     pub fn hurry(&self) {
         self.is_hurried.store(true, Relaxed);
     }

@@ -8,7 +8,8 @@
 //! This module reads no clock and performs no I/O. Invariants:
 //! - the window is between [`BYTES_MIN`] and [`BYTES_MAX`], and an empty one admits a piece of any size;
 //! - no piece is admitted beside a probe;
-//! - a piece that is in flight for a second no longer counts, so a stuck thread or shard stops no other.
+//! - a piece that is in flight for a second no longer counts, so a stuck thread or shard delays the others by
+//!   that much for each of its reads.
 
 use std::collections::VecDeque;
 

@@ -1,5 +1,5 @@
 //! The checkpoint files of the log dirs that a shard owns, which is shard *dir mod shards*. Entries are
-//! merged as they arrive, and a file that has changed is rewritten in full.
+//! merged as they arrive, and a file is rewritten in full if it has changed or a request waits for it.
 //!
 //! A job writes a temporary file, syncs it, renames it and syncs the directory. The job owns the table
 //! meanwhile, so the shard pays only for changed entries, and new entries wait for the next write. The clean
@@ -251,6 +251,7 @@ impl Dirs {
         let Some(files) = self.files.get_mut(&entries.dir) else { return };
         if !entries.waiters.is_empty() {
             files.awaited_since.get_or_insert(now);
+            node.disk_budget(entries.dir).hurry();
         }
         files.unclean |= entries.unclean;
         files.unsynced |= entries.is_unsynced;
@@ -298,9 +299,6 @@ impl Dirs {
         files.dirty = false;
         files.waiters_in_flight = std::mem::take(&mut files.waiters);
         let is_awaited = !files.waiters_in_flight.is_empty();
-        if is_awaited {
-            node.disk_budget(dir).hurry();
-        }
         let table = std::mem::take(&mut files.table);
         let path = self.identity.dirs[usize::from(dir)].path.clone();
         let unsynced = std::mem::take(&mut files.unsynced);
