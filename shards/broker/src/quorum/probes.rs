@@ -56,7 +56,7 @@ pub(super) struct Probes {
     brokers: BTreeMap<BrokerId, Probe>,
     /// The quorum leader to which a request has failed, until that node is heard from or fenced.
     lost_leader: Option<(BrokerId, Loss)>,
-    /// The dial in flight to each voter that is no live broker, as a witness.
+    /// The dial in flight to each other voter, as a witness.
     voter_dials: BTreeMap<BrokerId, Token>,
 }
 

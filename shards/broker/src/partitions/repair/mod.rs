@@ -75,8 +75,6 @@ struct Damaged {
     io_errors_count: u32,
     /// A leader resigns for its repair no earlier than this.
     may_resign_at: Mono,
-    /// A coordinator may have loaded the log without the records of a hole.
-    was_lost: bool,
     seen: Seen,
     /// The one timer that counts. Whatever waits for a later time arms it again when it fires.
     check_at: Option<Mono>,
@@ -106,6 +104,8 @@ struct Case {
     logged: Vec<BrokerId>,
     /// All replicas that are online have responded since `Damaged::seen` last changed.
     is_settled: bool,
+    /// A coordinator may have loaded the log without these records.
+    was_lost: bool,
     retry_at: Mono,
     backoff_ms: i64,
 }
@@ -285,8 +285,8 @@ impl Partitions {
         let (has_changed, is_reassigned) = (damaged.seen != seen, damaged.seen.replicas != seen.replicas);
         damaged.seen = seen;
         let (mut ended, mut lost) = (std::mem::take(&mut damaged.cases), Vec::new());
-        // A repair that has failed at unknown corruption gets further once that is a hole. No election
-        // shortens the pause after a failure.
+        // A repair that has failed at unknown corruption gets further once that is a hole. An election
+        // shortens the pause after a failure only if it outdates a search.
         let is_due =
             ended.len() != partition.log.holes().len() || (has_changed && damaged.failures_count == 0);
         for hole in partition.log.holes() {
@@ -306,6 +306,7 @@ impl Partitions {
             }
             let is_awaited = |id: &BrokerId| *id != own && !case.lacking.contains(id);
             let awaited = Vec::from_iter(image.replicas.iter().copied().filter(is_awaited));
+            case.was_lost |= awaited.is_empty();
             lost.extend(awaited.is_empty().then_some(*hole));
             if awaited.is_empty() && !partition.log.is_lost(hole) {
                 node.log_limiter.log(now.mono, effects, Level::Error, LOST, || hole_fields(partition, hole));
@@ -324,7 +325,6 @@ impl Partitions {
         if !damaged.cases.is_empty() || !ended.is_empty() {
             partition.cleaner.on_holes_changed();
         }
-        damaged.was_lost |= !lost.is_empty();
         partition.log.set_lost(lost);
         if !ended.is_empty() {
             let ended = Vec::from_iter(ended.iter().map(|case| case.hole));

@@ -474,14 +474,15 @@ impl Partitions {
         // The last stable offset may have moved.
         partition.fire(&mut self.fired);
         let damaged = self.replication.repairs.damaged.entry(key).or_default();
-        if damaged.was_lost
+        let is_whole = repair.plan.refill == Refill::Whole;
+        if damaged.cases.iter().any(|case| case.was_lost && (is_whole || case.hole.is_same(&run.hole)))
             && matches!(partition.role, Role::Leader(_))
             && partition.log.config().has_live_start
         {
             // Its coordinator loads again.
             partition.notify_subscribers(PartitionChange::Resigned, &mut self.responses);
             partition.notify_subscribers(partition.current_state(), &mut self.responses);
-        } else if repair.plan.refill == Refill::Whole {
+        } else if is_whole {
             partition.notify_subscribers(PartitionChange::Replaced, &mut self.responses);
         }
         let needs_copy =
