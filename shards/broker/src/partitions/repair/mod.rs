@@ -294,8 +294,8 @@ impl Partitions {
             let new = || Case { hole: *hole, since: now.mono, ..Case::default() };
             let mut case = known.map_or_else(new, |index| ended.remove(index));
             case.is_settled &= !has_changed;
-            // After a search that has ended at a compacted log, the others may have a part of the hole. And they
-            // may have copied it from a replica that leaves.
+            // After a search that has ended at a compacted log, the others may have a part of the hole. And
+            // they may have copied it from a replica that leaves.
             let is_outdated = (has_changed && !(case.incomplete.is_empty() && case.compacted.is_empty()))
                 || (is_reassigned && !partition.log.is_lost(hole));
             if is_outdated {
