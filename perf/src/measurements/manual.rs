@@ -15,7 +15,7 @@ use super::cluster::network::{Flaw, ONE_MS, TEN_MS};
 use super::cluster::trouble;
 use super::cluster::trouble::results::duration;
 use super::headline::{Row, keyed, pages};
-use super::pairing::{self, Pair, Side};
+use super::pairing::{self, Mismatch, Pair, Side};
 use crate::rig::results::{Results, number};
 use crate::rig::servers::KAFKA_VERSION;
 use crate::rig::table::{Table, cells};
@@ -61,6 +61,7 @@ const fn line(
 use Source::{Headline, Report};
 
 const NETWORK: &str = "network";
+const BACKGROUND: &str = "background";
 const ON_XFS: &str = "throughput";
 const CPU: (&str, &str) = ("cpu_percent", " cores");
 const CPU_PER_GB: (&str, &str) = ("cpu_s_per_gb", " s/GB");
@@ -69,7 +70,7 @@ const P50: (&str, &str) = ("p50_ms", " ms");
 const P99: (&str, &str) = ("p99_ms", " ms");
 
 /// The lines of both pages.
-const UNDER_LOAD: [Line; 4] = [
+const UNDER_LOAD: [Line; 5] = [
     line(
         "CPU of three brokers, while Java clients write and read 2,000 records a second on 100 partitions",
         "CPU",
@@ -89,6 +90,12 @@ const UNDER_LOAD: [Line; 4] = [
         P50,
     ),
     line("p99 latency of those writes", "write latency", Report(NETWORK, ONE_MS.name), P99),
+    line(
+        "p99 latency of a small producer while a follower rebuilds a replica without a throttle, on a simulated cloud volume with XFS",
+        "the rebuild",
+        Report(BACKGROUND, "follower-xfs"),
+        P99,
+    ),
 ];
 const README_ONLY: [Line; 3] = [
     line("Memory of an empty broker", "memory", Report("side-by-side", "start"), ("resident_mib", " MiB")),
@@ -105,7 +112,8 @@ const README_ONLY: [Line; 3] = [
         ("ms", " ms"),
     ),
 ];
-const MANUAL_ONLY: [Line; 8] = [
+const MANUAL_ONLY: [Line; 9] = [
+    line("p99 latency during that rebuild, with ext4", "the rebuild", Report(BACKGROUND, "follower"), P99),
     line(
         "Median write latency with a round trip of 10 ms",
         "write latency",
@@ -223,9 +231,19 @@ impl Saved {
         if json["failures"].as_array().is_some_and(|failures| !failures.is_empty()) {
             return Err("a round failed".to_owned());
         }
-        pairing::check(&results, line.quantity, corelog, kafka).map_err(|mismatch| mismatch.to_string())?;
-        let flaw = Flaw::of_kafka(|quantity| kafka.median(&results, quantity))
-            .or_else(|| Flaw::of_any_side(|quantity| corelog.median(&results, quantity)));
+        let is_rebuild = matches!(line.source, Report(BACKGROUND, _));
+        let is_kafka_behind = match pairing::check(&results, line.quantity, corelog, kafka) {
+            // The size of the replica bounds the backlog, and the rebuild is its cause.
+            Err(Mismatch::Backlog) if is_rebuild && !corelog.has_backlog(&results) => true,
+            checked => checked.map(|()| false).map_err(|mismatch| mismatch.to_string())?,
+        };
+        let flaw = if is_rebuild {
+            let mut warm_ups = json["baseline"]["warm_ups"].as_array().into_iter().flatten();
+            warm_ups.any(|it| it["hit_cap"] == true).then_some(Flaw::Compiling)
+        } else {
+            Flaw::of_kafka(|quantity| kafka.median(&results, quantity))
+                .or_else(|| Flaw::of_any_side(|quantity| corelog.median(&results, quantity)))
+        };
         if let Some(flaw) = flaw {
             return Err(flaw.reason().to_owned());
         }
@@ -234,6 +252,7 @@ impl Saved {
         Ok(Pair {
             figures: [own, other],
             is_of_zgc: false,
+            is_kafka_behind,
             rounds: own_rounds.min(other_rounds),
             seconds: results.row(row)["seconds"].as_f64(),
             origin: json.clone(),
@@ -269,9 +288,10 @@ fn table(lines: &[(&Line, Option<Pair>)], folder: &str) -> String {
             line.label.replace("{rate}", &pair.origin["rate"].as_f64().map(number).unwrap_or_default());
         let [corelog, kafka] = pair.figures.map(|figure| show(figure, line.unit));
         let tuned = if pair.is_of_zgc { " (tuned JVM)" } else { "" };
+        let behind = if pair.is_kafka_behind { " (fell behind)" } else { "" };
         let length = pair.seconds.map(|seconds| format!(" × {} s", number(seconds))).unwrap_or_default();
         let rounds = format!("[{}{length}]({folder}/{})", pair.rounds, line.page());
-        table.push(cells![label, corelog, kafka + tuned, rounds]);
+        table.push(cells![label, corelog, kafka + tuned + behind, rounds]);
     }
     out
 }
@@ -371,6 +391,17 @@ mod tests {
         }
     }
 
+    /// The manual would otherwise drop the row of a rebuild in which Corelog fell behind.
+    #[test]
+    fn saved_results_have_each_rebuild() {
+        let saved = Saved::read(&repository().join("perf/results")).unwrap();
+        for line in UNDER_LOAD.iter().chain(&MANUAL_ONLY) {
+            if matches!(line.source, Report(BACKGROUND, _)) {
+                assert_eq!(saved.pair(line).err(), None, "{}", line.label);
+            }
+        }
+    }
+
     #[test]
     fn readme_has_no_footnote_commit_or_word_of_the_rig() {
         let [(_, readme), _] = render(repository()).unwrap();
@@ -452,6 +483,23 @@ mod tests {
             let row = &mut saved.reports.get_mut(NETWORK).unwrap()["result"]["rows"][ONE_MS.name];
             row["series"]["corelog.foreign_percent"] = json!([foreign]);
             assert_eq!(saved.readme().contains("network.md"), is_shown);
+        }
+    }
+
+    #[test]
+    fn rebuild_is_shown_if_corelog_held_its_rate_against_a_warmed_kafka() {
+        for (own_held, other_held, hit_cap, expected) in [
+            (100.0, 100.0, false, "XFS | 2 ms | 4 s |"),
+            (100.0, 40.0, false, "XFS | 2 ms | 4 s (fell behind) |"),
+            (90.0, 40.0, false, "XFS | not measured |"),
+            (100.0, 40.0, true, "XFS | not measured |"),
+        ] {
+            let [own, other] = [(2.0, own_held), (4000.0, other_held)]
+                .map(|(p99, held)| [("p99_ms", p99), ("held_percent", held)]);
+            let mut rebuild = report("follower-xfs", &own, &other);
+            rebuild["baseline"] = json!({ "warm_ups": [{ "hit_cap": hit_cap }] });
+            let text = Saved { reports: [(BACKGROUND, rebuild)].into(), ..Saved::default() }.readme();
+            assert!(text.contains(expected), "{expected}\n\n{text}");
         }
     }
 
