@@ -5,7 +5,7 @@ use sim::node::delays::DiskDelay;
 use sim::queue::MS;
 
 use crate::outages::plan;
-use crate::plan::{FaultKind, Plan, roles};
+use crate::plan::{BROKER_PORT, FaultKind, Plan, Reach, roles};
 use crate::simulation::Simulation;
 use crate::wires::{Obstacle, Way};
 
@@ -44,6 +44,16 @@ impl Simulation {
             self.pass(10);
             assert!(self.on(|cluster| cluster.audit.image.brokers.values().all(|broker| !broker.fenced)));
         }
+    }
+
+    /// Kills a broker for `down_ms`.
+    #[track_caller]
+    fn assert_kill_fences(&mut self, number: usize, down_ms: u64, within_ms: u64) {
+        assert!(!self.is_fenced(number), "broker {number} before the kill");
+        self.on(|cluster| cluster.hosts[number].doom = Some((Crash::Process, down_ms)));
+        self.on(|cluster| cluster.crash(number));
+        self.pass(within_ms);
+        assert!(self.is_fenced(number), "broker {number}");
     }
 
     /// Breaks all connections of a node.
@@ -145,10 +155,7 @@ fn a_controller_whose_sidecar_restarts_fences_no_other_broker() {
 fn a_killed_broker_is_fenced_without_waiting_for_a_request_of_another_node() {
     let mut simulation = site((1, 4), |_| &[]);
     for number in [3, 2, 1] {
-        simulation.on(|cluster| cluster.hosts[number].doom = Some((Crash::Process, 5_000)));
-        simulation.on(|cluster| cluster.crash(number));
-        simulation.pass(50);
-        assert!(simulation.is_fenced(number), "broker {number}");
+        simulation.assert_kill_fences(number, 5_000, 50);
         simulation.pass(620);
     }
 }
@@ -161,17 +168,33 @@ fn a_killed_broker_is_fenced_at_once_if_the_only_other_node_is_a_controller() {
     plan.nodes[2].props.retain(|(key, _)| !["node.id", "process.roles", "listeners"].contains(key));
     plan.nodes[2].props.extend(roles(2, false, true));
     let mut simulation = site_of(plan, |_| &[]);
-    for pause_ms in [0, 130, 260] {
+    // The slower dial to the tiebreaker outlasts several refusals of the broker.
+    for (handshake_ms, pause_ms) in [(0, 0), (0, 130), (0, 260), (60, 0), (60, 130), (60, 260)] {
         while simulation.controller() == 2 {
             simulation.inflict(2, FaultKind::Crash(Crash::Process, 0), 3_000);
             simulation.pass(10_000);
         }
         simulation.pass(pause_ms);
         let number = 1 - simulation.controller();
-        simulation.on(|cluster| cluster.hosts[number].doom = Some((Crash::Process, 1_000)));
-        simulation.on(|cluster| cluster.crash(number));
-        simulation.pass(50);
-        assert!(simulation.is_fenced(number), "broker {number}");
+        simulation.on(|cluster| cluster.wires.controller_handshake = handshake_ms * MS);
+        simulation.assert_kill_fences(number, 1_000, handshake_ms + 50);
         simulation.pass(10_000);
+    }
+}
+
+/// A firewall keeps the active controller from the third node's broker listener.
+#[test]
+fn a_killed_broker_is_fenced_at_once_if_the_other_voter_was_never_reached_as_a_broker() {
+    let mut simulation = site((3, 3), |_| &[]);
+    let active = simulation.controller();
+    let [witness, killed] = [1, 2].map(|step| (active + step) % 3);
+    let reach =
+        Reach { others: 1 << witness, blocks_inbound: false, blocks_outbound: true, port: Some(BROKER_PORT) };
+    simulation.on(|cluster| cluster.wires.obstacles.push((u64::MAX, Obstacle::Partition(active, reach))));
+    simulation.inflict(witness, FaultKind::Crash(Crash::Process, 0), 100);
+    for pause_ms in [0, 130, 260] {
+        simulation.pass(10_000 + pause_ms);
+        assert!(simulation.controller() == active && !simulation.is_fenced(witness));
+        simulation.assert_kill_fences(killed, 1_000, 50);
     }
 }

@@ -74,6 +74,8 @@ pub struct Wires {
     pub without_sidecar: Option<usize>,
     /// The one-way delay of new connections to controllers, in nanoseconds.
     pub controller_distance: u64,
+    /// How much longer a dial to a controller takes, in nanoseconds.
+    pub controller_handshake: u64,
     dialers: BTreeMap<usize, Dialer>,
     /// The target ports of connections between nodes.
     ports: Map<usize, u16>,
@@ -205,7 +207,9 @@ impl Cluster {
     pub fn perform(&mut self, run: u32, core: u16, effect: Effect) {
         match effect {
             Effect::Dial { token, address, timeout_ms, .. } => {
-                let latency = MS / 10 + self.rng.below(2 * self.net.latency_max);
+                let handshake =
+                    if address.port == CONTROLLER_PORT { self.wires.controller_handshake } else { 0 };
+                let latency = handshake + MS / 10 + self.rng.below(2 * self.net.latency_max);
                 let until = self.queue.now() + timeout_ms as u64 * MS;
                 match self.resolve(&address) {
                     Ok(to) => self
