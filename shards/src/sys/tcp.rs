@@ -132,7 +132,43 @@ fn info_words<const COUNT: usize>(socket: BorrowedFd<'_>) -> Option<[u32; COUNT]
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use super::*;
+    use crate::net::listeners::Listeners;
+    use crate::{ListenerSetup, RealDisk, Setup};
+
+    #[test]
+    fn only_the_controller_listener_accepts_with_the_short_timeout_and_prompt_acknowledgements() {
+        if !can_shorten_retransmission_timeout() {
+            return skips::not_applicable("this kernel has no TCP_RTO_MIN_US");
+        }
+        let timers = |socket: &OwnedFd| {
+            [TCP_RTO_MIN_US, TCP_DELACK_MAX_US].map(|name| option(socket, libc::IPPROTO_TCP, name).ok())
+        };
+        // The kernel rounds both to its ticks, and at 250 Hz it rejects the second.
+        let [plain, tuned] = [(); 2].map(|()| tcp_socket(([127, 0, 0, 1], 0).into()).expect("a descriptor"));
+        shorten_retransmission_timeout(&tuned);
+        hasten_acknowledgements(&tuned);
+        for (for_controller, expected) in [(false, plain), (true, tuned)] {
+            let mut setup = Setup::new(Arc::new(RealDisk::default()), Arc::new(|_, _| {}));
+            let host = "127.0.0.1".to_owned();
+            setup.listeners = vec![ListenerSetup {
+                name: "A".to_owned(),
+                host,
+                port: 0,
+                for_controller,
+                when_ready: false,
+            }];
+            let (listeners, addresses) = Listeners::open(&setup).expect("a port");
+            let socket = listeners.iter().find_map(|(_, it)| it.socket.as_ref()?.try_clone().ok());
+            let listener = std::net::TcpListener::from(socket.expect("it is open"));
+            listener.set_nonblocking(false).expect("it is a socket");
+            let _client = std::net::TcpStream::connect(addresses[0]).expect("it listens");
+            let accepted = listener.accept().expect("it waits").0;
+            assert_eq!(timers(&accepted.into()), timers(&expected), "for_controller: {for_controller}");
+        }
+    }
 
     #[test]
     fn only_a_buffer_above_the_sample_size_stays_fixed_on_a_link() {
