@@ -228,18 +228,21 @@ impl Saved {
         let [Some(own), Some(other)] = sides.map(|side| side.median(&results, line.quantity)) else {
             return Err("a broker was not measured".to_owned());
         };
-        if json["failures"].as_array().is_some_and(|failures| !failures.is_empty()) {
+        let [own_rounds, other_rounds] =
+            sides.map(|side| results.values(row, &format!("{}.{}", side.name, line.quantity)).len());
+        let is_rebuild = matches!(line.source, Report(BACKGROUND, _));
+        // `perf background` leaves a failed round of Kafka out.
+        if (is_rebuild && other_rounds < own_rounds) || json["failures"].get(0).is_some() {
             return Err("a round failed".to_owned());
         }
-        let is_rebuild = matches!(line.source, Report(BACKGROUND, _));
         let is_kafka_behind = match pairing::check(&results, line.quantity, corelog, kafka) {
             // The size of the replica bounds the backlog, and the rebuild is its cause.
             Err(Mismatch::Backlog) if is_rebuild && !corelog.has_backlog(&results) => true,
             checked => checked.map(|()| false).map_err(|mismatch| mismatch.to_string())?,
         };
         let flaw = if is_rebuild {
-            let mut warm_ups = json["baseline"]["warm_ups"].as_array().into_iter().flatten();
-            warm_ups.any(|it| it["hit_cap"] == true).then_some(Flaw::Compiling)
+            let warm_ups = json["baseline"]["warm_ups"].as_array().filter(|all| !all.is_empty());
+            warm_ups.is_none_or(|all| all.iter().any(|it| it["hit_cap"] == true)).then_some(Flaw::Compiling)
         } else {
             Flaw::of_kafka(|quantity| kafka.median(&results, quantity))
                 .or_else(|| Flaw::of_any_side(|quantity| corelog.median(&results, quantity)))
@@ -247,8 +250,6 @@ impl Saved {
         if let Some(flaw) = flaw {
             return Err(flaw.reason().to_owned());
         }
-        let [own_rounds, other_rounds] =
-            sides.map(|side| results.values(row, &format!("{}.{}", side.name, line.quantity)).len());
         Ok(Pair {
             figures: [own, other],
             is_of_zgc: false,
@@ -500,6 +501,24 @@ mod tests {
             rebuild["baseline"] = json!({ "warm_ups": [{ "hit_cap": hit_cap }] });
             let text = Saved { reports: [(BACKGROUND, rebuild)].into(), ..Saved::default() }.readme();
             assert!(text.contains(expected), "{expected}\n\n{text}");
+        }
+    }
+
+    #[test]
+    fn rebuild_is_left_out_if_a_round_of_kafka_failed_or_kafka_had_no_warm_up() {
+        for (pointer, value) in [
+            ("/result/rows/follower-xfs/series/corelog.p99_ms", json!([2.0, 2.0, 2.0, 2.0])),
+            ("/baseline/warm_ups", json!([])),
+        ] {
+            let mut rebuild = report("follower-xfs", &[("p99_ms", 2.0)], &[("p99_ms", 4000.0)]);
+            rebuild["baseline"] = json!({ "warm_ups": [{ "hit_cap": false }] });
+            let is_shown = |rebuild: &Value| {
+                let saved = Saved { reports: [(BACKGROUND, rebuild.clone())].into(), ..Saved::default() };
+                saved.readme().contains("background.md")
+            };
+            assert!(is_shown(&rebuild));
+            *rebuild.pointer_mut(pointer).unwrap() = value;
+            assert!(!is_shown(&rebuild), "{pointer}");
         }
     }
 
