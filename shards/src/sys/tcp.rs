@@ -146,10 +146,13 @@ mod tests {
         let timers = |socket: &OwnedFd| {
             [TCP_RTO_MIN_US, TCP_DELACK_MAX_US].map(|name| option(socket, libc::IPPROTO_TCP, name).ok())
         };
-        // The kernel rounds both to its ticks, and at 250 Hz it rejects the second.
+        // The kernel rounds both to its ticks.
         let [plain, tuned] = [(); 2].map(|()| tcp_socket(([127, 0, 0, 1], 0).into()).expect("a descriptor"));
         shorten_retransmission_timeout(&tuned);
         hasten_acknowledgements(&tuned);
+        if timers(&tuned)[1] == timers(&plain)[1] {
+            skips::not_applicable("this kernel's timer is too slow to cap delayed acknowledgements");
+        }
         for (for_controller, expected) in [(false, plain), (true, tuned)] {
             let mut setup = Setup::new(Arc::new(RealDisk::default()), Arc::new(|_, _| {}));
             let host = "127.0.0.1".to_owned();
