@@ -15,7 +15,7 @@ use super::cluster::network::{Flaw, ONE_MS, TEN_MS};
 use super::cluster::trouble;
 use super::cluster::trouble::results::duration;
 use super::headline::{Row, keyed, pages};
-use super::pairing::{self, Mismatch, Pair, Side};
+use super::pairing::{self, Pair, Side};
 use crate::rig::results::{Results, number};
 use crate::rig::servers::KAFKA_VERSION;
 use crate::rig::table::{Table, cells};
@@ -235,11 +235,7 @@ impl Saved {
         if (is_rebuild && other_rounds < own_rounds) || json["failures"].get(0).is_some() {
             return Err("a round failed".to_owned());
         }
-        let is_kafka_behind = match pairing::check(&results, line.quantity, corelog, kafka) {
-            // The size of the replica bounds the backlog, and the rebuild is its cause.
-            Err(Mismatch::Backlog) if is_rebuild && !corelog.has_backlog(&results) => true,
-            checked => checked.map(|()| false).map_err(|mismatch| mismatch.to_string())?,
-        };
+        pairing::check(&results, line.quantity, corelog, kafka).map_err(|mismatch| mismatch.to_string())?;
         let flaw = if is_rebuild {
             let warm_ups = json["baseline"]["warm_ups"].as_array().filter(|all| !all.is_empty());
             warm_ups.is_none_or(|all| all.iter().any(|it| it["hit_cap"] == true)).then_some(Flaw::Compiling)
@@ -253,7 +249,6 @@ impl Saved {
         Ok(Pair {
             figures: [own, other],
             is_of_zgc: false,
-            is_kafka_behind,
             rounds: own_rounds.min(other_rounds),
             seconds: results.row(row)["seconds"].as_f64(),
             origin: json.clone(),
@@ -289,10 +284,9 @@ fn table(lines: &[(&Line, Option<Pair>)], folder: &str) -> String {
             line.label.replace("{rate}", &pair.origin["rate"].as_f64().map(number).unwrap_or_default());
         let [corelog, kafka] = pair.figures.map(|figure| show(figure, line.unit));
         let tuned = if pair.is_of_zgc { " (tuned JVM)" } else { "" };
-        let behind = if pair.is_kafka_behind { " (fell behind)" } else { "" };
         let length = pair.seconds.map(|seconds| format!(" × {} s", number(seconds))).unwrap_or_default();
         let rounds = format!("[{}{length}]({folder}/{})", pair.rounds, line.page());
-        table.push(cells![label, corelog, kafka + tuned + behind, rounds]);
+        table.push(cells![label, corelog, kafka + tuned, rounds]);
     }
     out
 }
@@ -392,7 +386,7 @@ mod tests {
         }
     }
 
-    /// The manual would otherwise drop the row of a rebuild in which Corelog fell behind.
+    /// The manual would otherwise drop the row of a rebuild in which a broker fell behind.
     #[test]
     fn saved_results_have_each_rebuild() {
         let saved = Saved::read(&repository().join("perf/results")).unwrap();
@@ -488,12 +482,12 @@ mod tests {
     }
 
     #[test]
-    fn rebuild_is_shown_if_corelog_held_its_rate_against_a_warmed_kafka() {
+    fn rebuild_is_shown_if_both_brokers_held_the_rate_and_kafka_was_warmed() {
         for (own_held, other_held, hit_cap, expected) in [
             (100.0, 100.0, false, "XFS | 2 ms | 4 s |"),
-            (100.0, 40.0, false, "XFS | 2 ms | 4 s (fell behind) |"),
-            (90.0, 40.0, false, "XFS | not measured |"),
-            (100.0, 40.0, true, "XFS | not measured |"),
+            (100.0, 40.0, false, "XFS | not measured |"),
+            (90.0, 100.0, false, "XFS | not measured |"),
+            (100.0, 100.0, true, "XFS | not measured |"),
         ] {
             let [own, other] = [(2.0, own_held), (4000.0, other_held)]
                 .map(|(p99, held)| [("p99_ms", p99), ("held_percent", held)]);

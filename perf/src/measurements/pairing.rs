@@ -27,8 +27,6 @@ pub(crate) struct Pair {
     /// Corelog's, then Kafka's.
     pub figures: [f64; 2],
     pub is_of_zgc: bool,
-    /// Kafka did not hold the rate. Only the rebuild of a replica is shown even so.
-    pub is_kafka_behind: bool,
     /// The number of rounds of the side that has fewer.
     pub rounds: usize,
     /// The length of a round, unless it is an event or an amount of work.
@@ -110,7 +108,7 @@ impl Side<'_> {
         results.median(self.row, &format!("{}.{quantity}", self.name))
     }
 
-    pub(crate) fn has_backlog(self, results: &Results) -> bool {
+    fn has_backlog(self, results: &Results) -> bool {
         match self.median(results, "held_percent") {
             Some(held) => held < HELD_PERCENT_MIN,
             None => self.median(results, "p50_ms").is_some_and(|p50| p50 >= BACKLOG_MS),

@@ -11,6 +11,7 @@ use std::collections::VecDeque;
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::ops::Range;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use crate::clock::{self, SECOND};
@@ -30,6 +31,9 @@ pub struct MixedLoad {
     pub small: (Topic, Batch),
     /// Small produces per second.
     pub rate: f64,
+    /// Whether the small produces that wait for their connection are sent as one batch, as by a Java producer
+    /// with `linger.ms=0`. Each has one small record then, and is still timed and counted by itself.
+    pub is_batching: bool,
     pub readers: Option<Readers>,
     /// The single-partition topic of the producer that fills segments, and its limit in bytes per second.
     pub filler: Option<(Topic, Option<f64>)>,
@@ -76,8 +80,9 @@ impl MixedLoad {
     pub fn small(at: SocketAddr, topic: Topic, rate: f64, time: (u64, u64)) -> Self {
         Self {
             at,
-            small: (topic, Batch::new(1, 100)),
+            small: (topic, Batch::new(1, SMALL_VALUE_SIZE)),
             rate,
+            is_batching: false,
             readers: None,
             filler: None,
             stuck_count: 0,
@@ -117,7 +122,10 @@ const FETCH_SIZE: i32 = 1 << 20;
 const STUCK_FETCH_SIZE: i32 = 50 << 20;
 /// The limit per connection. It is so high that only a stalled broker delays sending.
 const SMALL_IN_FLIGHT: usize = 256;
-const FILL_IN_FLIGHT: usize = 5;
+const SMALL_VALUE_SIZE: usize = 100;
+/// The Java producer's `max.in.flight.requests.per.connection`, and the small records in its `batch.size`.
+const JAVA_IN_FLIGHT: usize = 5;
+const JAVA_RECORDS_COUNT_MAX: usize = 148;
 /// The generator spins for this long before a produce is due.
 const SPIN_NS: u64 = 60_000;
 /// The maximum bytes read from a Fetch response before the small produces are served again.
@@ -239,19 +247,15 @@ pub fn run_until(
     let epoll = Epoll::new()?;
     let (topic, batch) = &load.small;
     let mut small = (0..topic.partitions)
-        .map(|partition| {
-            let frames = vec![ProduceFrame::new(topic, partition, batch); SMALL_IN_FLIGHT];
-            Pipe::connect(load.at, &epoll, partition as usize, frames)
-        })
+        .map(|partition| SmallProducer::connect(load, partition, &epoll))
         .collect::<io::Result<Vec<_>>>()?;
-    let mut late: Vec<VecDeque<u64>> = vec![VecDeque::new(); small.len()];
     let fill_token = small.len();
     let fill_batch = Batch::new(60, 1024);
     let mut filler = load
         .filler
         .as_ref()
         .map(|(topic, _)| {
-            let frames = vec![ProduceFrame::new(topic, 0, &fill_batch); FILL_IN_FLIGHT];
+            let frames = vec![ProduceFrame::new(topic, 0, &fill_batch); JAVA_IN_FLIGHT];
             Pipe::connect(load.at, &epoll, fill_token, frames)
         })
         .transpose()?;
@@ -291,8 +295,8 @@ pub fn run_until(
         let mut at = begin + (due as f64 * SECOND as f64 / load.rate) as u64;
         while at <= now {
             let index = due as usize % small.len();
-            late[index].push_back(at);
-            send_due(&mut small[index], &mut late[index], &mut sent, &epoll)?;
+            small[index].late.push_back(at);
+            small[index].send_due(&mut sent, &epoll)?;
             due += 1;
             at = begin + (due as f64 * SECOND as f64 / load.rate) as u64;
         }
@@ -316,22 +320,19 @@ pub fn run_until(
         let timeout_ns = at.saturating_sub(clock::now() + SPIN_NS);
         for event in epoll.wait_ns(&mut ready, timeout_ns)? {
             let token = event.token();
-            if let Some(pipe) = small.get_mut(token) {
+            if let Some(producer) = small.get_mut(token) {
                 if event.is_readable() {
-                    pipe.receive(|slot, response| {
-                        produce::check(response, slot.frame.bytes())?;
+                    producer.receive(load, |since, sent_at| {
                         if is_counting {
                             let now = clock::now();
-                            let latency = now.saturating_sub(slot.since);
-                            small_times.push(slot.since..now);
-                            result.send_delays.count(0, 0, slot.mark.saturating_sub(slot.since));
-                            let (records, bytes) = (slot.frame.record_count(), slot.frame.batch_size());
-                            result.small.count(u64::from(records), bytes as u64, latency);
+                            small_times.push(since..now);
+                            result.send_delays.count(0, 0, sent_at.saturating_sub(since));
+                            let (records, bytes) = (batch.record_count(), batch.bytes().len());
+                            result.small.count(u64::from(records), bytes as u64, now.saturating_sub(since));
                         }
-                        Ok(())
                     })?;
                 }
-                send_due(pipe, &mut late[token], &mut sent, &epoll)?;
+                producer.send_due(&mut sent, &epoll)?;
             } else if token == fill_token
                 && let Some(pipe) = &mut filler
             {
@@ -356,9 +357,9 @@ pub fn run_until(
     let now = clock::now();
     result.small.elapsed = now - from;
     on_window(true);
-    for (pipe, late) in small.iter().zip(&late) {
-        result.small.record_pending(now, pipe.waiting().chain(late.iter().copied()));
-        small_times.extend(pipe.waiting().chain(late.iter().copied()).map(|since| since..now));
+    for producer in &small {
+        result.small.record_pending(now, producer.pending());
+        small_times.extend(producer.pending().map(|since| since..now));
     }
     let probed = probe.end().ok();
     result.probe_p99_us = probed.as_ref().map(|probed| probed.late_p99_us);
@@ -379,21 +380,64 @@ pub fn run_until(
     Ok(result)
 }
 
-/// Sends the small produces that are due, up to the in-flight limit.
-fn send_due(
-    pipe: &mut Pipe<ProduceFrame>,
-    late: &mut VecDeque<u64>,
-    sent: &mut i32,
-    epoll: &Epoll,
-) -> io::Result<()> {
-    while !late.is_empty()
-        && let Some(slot) = pipe.queue()
-    {
-        (slot.since, slot.mark) = (late.pop_front().unwrap_or_default(), clock::now());
-        *sent = sent.wrapping_add(1);
-        slot.frame.patch(*sent, &Patch { timestamp: clock::wall_ms(), producer: (-1, -1, -1), stamp: None });
+/// The connection of one partition's small produces.
+struct SmallProducer {
+    pipe: Pipe<ProduceFrame>,
+    /// With batching, a request for each count of records from one on. Building one would delay the send.
+    batched: Vec<ProduceFrame>,
+    /// The due times of the produces that have been sent, and of those that wait for that.
+    in_flight: VecDeque<u64>,
+    late: VecDeque<u64>,
+}
+
+impl SmallProducer {
+    fn connect(load: &MixedLoad, partition: i32, epoll: &Epoll) -> io::Result<Self> {
+        /// Built once, so that a later run does not start after the work that it should run beside.
+        static BATCHES: LazyLock<Vec<Batch>> = LazyLock::new(|| {
+            (1..=JAVA_RECORDS_COUNT_MAX).map(|count| Batch::new(count, SMALL_VALUE_SIZE)).collect()
+        });
+        let frame = |batch: &Batch| ProduceFrame::new(&load.small.0, partition, batch);
+        let (requests_count, batched) = match load.is_batching {
+            true => (JAVA_IN_FLIGHT, BATCHES.iter().map(frame).collect()),
+            false => (SMALL_IN_FLIGHT, Vec::new()),
+        };
+        let frames = vec![frame(&load.small.1); requests_count];
+        let pipe = Pipe::connect(load.at, epoll, partition as usize, frames)?;
+        Ok(Self { pipe, batched, in_flight: VecDeque::new(), late: VecDeque::new() })
     }
-    pipe.flush(epoll)
+
+    /// Sends the produces that are due, up to the in-flight limit.
+    fn send_due(&mut self, sent: &mut i32, epoll: &Epoll) -> io::Result<()> {
+        while !self.late.is_empty()
+            && let Some(slot) = self.pipe.queue()
+        {
+            let count = self.late.len().min(self.batched.len()).max(1);
+            if let Some(frame) = self.batched.get(count - 1) {
+                slot.frame.clone_from(frame);
+            }
+            self.in_flight.extend(self.late.drain(..count));
+            slot.mark = clock::now();
+            *sent = sent.wrapping_add(1);
+            slot.frame
+                .patch(*sent, &Patch { timestamp: clock::wall_ms(), producer: (-1, -1, -1), stamp: None });
+        }
+        self.pipe.flush(epoll)
+    }
+
+    /// Passes on the due time and the send time of each produce that has been acknowledged.
+    fn receive(&mut self, load: &MixedLoad, mut on_acknowledged: impl FnMut(u64, u64)) -> io::Result<()> {
+        self.pipe.receive(|slot, response| {
+            produce::check(response, slot.frame.bytes())?;
+            let count = slot.frame.record_count() / load.small.1.record_count();
+            self.in_flight.drain(..count as usize).for_each(|due| on_acknowledged(due, slot.mark));
+            Ok(())
+        })
+    }
+
+    /// The due times of the produces without a response.
+    fn pending(&self) -> impl Iterator<Item = u64> {
+        self.in_flight.iter().chain(&self.late).copied()
+    }
 }
 
 /// Connects the clients that never read their response. They fetch from the last quarter of each partition,
@@ -412,4 +456,41 @@ fn connect_stuck_clients(load: &MixedLoad) -> io::Result<Vec<TcpStream>> {
         Ok(stream)
     };
     (0..load.stuck_count).map(send_fetch).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_batching_producer_sends_several_late_produces_in_a_request() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let topic = Topic { name: "t".to_owned(), id: protocol::Uuid::default(), partitions: 1 };
+        let load = MixedLoad::small(listener.local_addr().unwrap(), topic, 1.0, (0, 0));
+        let epoll = Epoll::new().unwrap();
+        // The requests in flight, the produces in them, and those in the first two.
+        for (is_batching, expected, first) in [(false, (256, 256), 2), (true, (5, 1 + 3 + 3 * 148), 1 + 3)] {
+            let load = MixedLoad { is_batching, ..load.clone() };
+            let mut producer = SmallProducer::connect(&load, 0, &epoll).unwrap();
+            let mut sent = 0;
+            for due in [0..1, 1..4, 4..1000] {
+                producer.late.extend(due);
+                producer.send_due(&mut sent, &epoll).unwrap();
+            }
+            assert_eq!((producer.pipe.used(), producer.in_flight.len()), expected);
+
+            let mut broker = listener.accept().unwrap().0;
+            for id in [1, 2] {
+                // The size, the correlation id, and zeros that include the error code.
+                broker.write_all(&[32, id, 0, 0, 0, 0, 0, 0, 0].map(i32::to_be_bytes).concat()).unwrap();
+            }
+            let mut acknowledged = Vec::new();
+            while producer.pipe.used() > expected.0 - 2 {
+                producer.receive(&load, |due, _| acknowledged.push(due)).unwrap();
+            }
+            assert_eq!(acknowledged, Vec::from_iter(0..first));
+            assert!(producer.pending().eq(first..1000), "each produce keeps its due time");
+        }
+        assert!(Batch::new(JAVA_RECORDS_COUNT_MAX, SMALL_VALUE_SIZE).bytes().len() <= 16 << 10);
+    }
 }

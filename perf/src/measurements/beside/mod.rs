@@ -257,6 +257,7 @@ pub(crate) fn measure_case(
         at: running.at,
         small: (small, batch),
         rate: RATE,
+        is_batching: false,
         readers: case.reads.then(|| Readers { pace: pace.read, ..readers.clone() }),
         filler,
         stuck_count: case.stuck_count,

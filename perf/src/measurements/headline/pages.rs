@@ -246,7 +246,6 @@ pub(crate) fn fair_pair(results: &Results, row: Row, quantity: &str) -> Option<P
     Some(Pair {
         figures: best.pair().filter(|_| is_complete && has_warm_take && has_one_length)?,
         is_of_zgc: best.is_of_zgc,
-        is_kafka_behind: false,
         rounds: best.rounds,
         seconds: take.seconds(row),
         origin: take.row(row).clone(),

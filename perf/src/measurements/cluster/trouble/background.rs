@@ -128,7 +128,8 @@ pub fn measure(run: &Run) -> io::Result<Report> {
     let method = format!(
         "Two nodes share the CPUs. The first has its log dir on a simulated cloud volume with {} MB/s, {OPERATIONS_PER_SECOND} \
          operations a second and a latency of {LATENCY:?}. It has ext4, or XFS in the rows *-xfs*, with default mount options. A \
-         producer sends {RATE} small records a second with `acks=all`. After {} quiet seconds, work of {} MiB begins, and the \
+         producer sends {RATE} small records a second with `acks=all` over two connections. Like a Java producer with \
+         `linger.ms=0`, it batches the records that wait behind five requests. After {} quiet seconds, work of {} MiB begins, and the \
          flusher runs {FLUSH_DELAY:?} later.\n\n\
          *bursts* are of twice the bandwidth, for one second in four. {PARTITIONS_COUNT} *readers* fetch from the disk, while a \
          second producer takes a sixth of the bandwidth. In *follower* that producer takes a quarter; the node follows both \
@@ -330,7 +331,8 @@ impl Rig<'_> {
             set(&small, "flush.messages", "1")?;
         }
         let time = (SECOND / 4, (self.run.quiet_seconds * SECOND as f64) as u64);
-        let mut load = MixedLoad::small(at, small.topic, RATE, time);
+        // Unbatched records would pile up on Kafka, which serves a connection's requests one by one.
+        let mut load = MixedLoad { is_batching: true, ..MixedLoad::small(at, small.topic, RATE, time) };
         if let Some(share) = work.producer_share() {
             let second = self.topic(replicas, 1)?;
             set(&second, "retention.bytes", &SEGMENT_SIZE.to_string())?;
