@@ -15,7 +15,7 @@ use super::cluster::network::{Flaw, ONE_MS, TEN_MS};
 use super::cluster::trouble;
 use super::cluster::trouble::results::duration;
 use super::headline::{Row, keyed, pages};
-use super::pairing::{self, Pair, Side};
+use crate::rig::pairing::{self, Pair, Side};
 use crate::rig::results::{Results, number};
 use crate::rig::servers::KAFKA_VERSION;
 use crate::rig::table::{Table, cells};

@@ -13,7 +13,6 @@ pub mod idle;
 pub mod manual;
 pub mod many;
 pub mod neighbours;
-mod pairing;
 pub mod planning;
 pub mod recovery;
 pub mod runtimes;

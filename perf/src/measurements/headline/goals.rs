@@ -2,8 +2,8 @@
 
 use super::Row;
 use super::keyed::report::limits;
-use crate::measurements::pairing::{self, Mismatch, Side};
 use crate::rig::baseline::COMPILER_PERCENT_MAX;
+use crate::rig::pairing::{self, Mismatch, Side};
 use crate::rig::pauses::{self, HOSTS_MARK};
 use crate::rig::report::Bound;
 use crate::rig::report::Bound::{AtLeast, AtMost};

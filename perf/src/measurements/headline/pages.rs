@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 use super::goals::{self, FETCH, GOALS, Goal, GoalResult, KEYED_GOALS, P99, Reference};
 use super::results::baseline_key;
 use super::{ROWS, Row, plot};
-use crate::measurements::pairing::Pair;
 use crate::rig::baseline::COMPILER_PERCENT_MAX;
+use crate::rig::pairing::Pair;
 use crate::rig::pauses::HOSTS_NOTE;
 use crate::rig::report::{Bound, HELD_PERCENT_MIN, Medium};
 use crate::rig::results::{Results, number};
@@ -300,7 +300,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::measurements::pairing::ZGC_IN_DATA_FOLDER;
+    use crate::rig::pairing::ZGC_IN_DATA_FOLDER;
 
     fn pair(results: &Results, row: Row, quantity: &str) -> Option<[f64; 2]> {
         fair_pair(results, row, quantity).map(|pair| pair.figures)

@@ -7,7 +7,7 @@ use std::{fs, io};
 use super::ROWS;
 use crate::measurements::headline::goals::{GoalResult, KEYED_GOALS};
 use crate::measurements::headline::{Row, pages};
-use crate::measurements::pairing::BACKLOG_MS;
+use crate::rig::pairing::BACKLOG_MS;
 use crate::rig::pauses;
 use crate::rig::report::{HELD_PERCENT_MIN, Medium};
 use crate::rig::results::{Results, number};
