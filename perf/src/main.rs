@@ -298,7 +298,7 @@ fn keyed(options: &Options<'_>) -> io::Result<()> {
     let rounds = options.positive("--rounds", if is_quick { 1 } else { 3 })?;
     let seconds: f64 = options.positive("--seconds", if is_quick { 0.5 } else { 4.0 })?;
     let has_all_servers = servers::ALL.iter().all(|server| setup.servers.contains(server));
-    let is_complete = has_all_servers && rounds >= pages::ROUNDS_MIN && !is_quick;
+    let is_complete = has_all_servers && rounds >= rig::pairing::ROUNDS_MIN && !is_quick;
     let saves = !options.has("--no-save") && (is_complete || options.has("--out"));
     let publishes = saves && !options.has("--out");
     let run = keyed::Run {

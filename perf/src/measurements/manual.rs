@@ -11,12 +11,12 @@ use std::{fs, io};
 
 use serde_json::Value;
 
-use super::cluster::network::{Flaw, ONE_MS, TEN_MS};
+use super::cluster::network::{ONE_MS, TEN_MS};
 use super::cluster::trouble;
 use super::cluster::trouble::results::duration;
 use super::headline::{Row, keyed, pages};
-use crate::rig::pairing::{self, Pair, Side};
-use crate::rig::results::{Results, number};
+use crate::rig::pairing::{self, Pair};
+use crate::rig::results::{Results, median, number, sorted};
 use crate::rig::servers::KAFKA_VERSION;
 use crate::rig::table::{Table, cells};
 use crate::rig::{binary, machine};
@@ -100,7 +100,7 @@ const UNDER_LOAD: [Line; 5] = [
 const README_ONLY: [Line; 3] = [
     line("Memory of an empty broker", "memory", Report("side-by-side", "start"), ("resident_mib", " MiB")),
     line(
-        "Time to start an empty broker",
+        "Time to start an empty broker on one CPU",
         "the start",
         Report("side-by-side", "start"),
         ("first_response_ms", " ms"),
@@ -207,49 +207,26 @@ impl Saved {
         let lines: Vec<_> = lines.filter(|(_, pair)| pair.is_some()).collect();
         let mut origins = origins(&lines);
         origins.extend(trouble.own_sides().map(|side| ("the sick node", side)));
-        let spare = if lines.iter().any(|(line, _)| line.is_of_network()) {
-            "\nIn the rows of write latency, Kafka had CPU to spare."
-        } else {
-            ""
-        };
-        format!("{}\n{}{spare}\n", table(&lines, "../perf/results"), conditions(&origins))
+        format!("{}\n{}\n", table(&lines, "../perf/results"), conditions(&origins))
     }
 
     /// The line's figures, or why no page may show them.
     fn pair(&self, line: &Line) -> Result<Pair, String> {
-        let (json, row) = match line.source {
+        let (command, row) = match line.source {
             Headline(row) => {
                 return pages::fair_pair(&self.headline, row, line.quantity).ok_or("no fair pair".to_owned());
             }
-            Report(command, row) => (self.reports.get(command).unwrap_or(&Value::Null), row),
+            Report(command, row) => (command, row),
         };
+        let json = self.reports.get(command).unwrap_or(&Value::Null);
+        pairing::check_report(command, json, row, line.quantity)?;
         let results = Results(json["result"].clone());
-        let sides @ [corelog, kafka] = ["corelog", "kafka"].map(|name| Side { row, name });
-        let [Some(own), Some(other)] = sides.map(|side| side.median(&results, line.quantity)) else {
-            return Err("a broker was not measured".to_owned());
-        };
-        let [own_rounds, other_rounds] =
-            sides.map(|side| results.values(row, &format!("{}.{}", side.name, line.quantity)).len());
-        let is_rebuild = matches!(line.source, Report(BACKGROUND, _));
-        // `perf background` leaves a failed round of Kafka out.
-        if (is_rebuild && other_rounds < own_rounds) || json["failures"].get(0).is_some() {
-            return Err("a round failed".to_owned());
-        }
-        pairing::check(&results, line.quantity, corelog, kafka).map_err(|mismatch| mismatch.to_string())?;
-        let flaw = if is_rebuild {
-            let warm_ups = json["baseline"]["warm_ups"].as_array().filter(|all| !all.is_empty());
-            warm_ups.is_none_or(|all| all.iter().any(|it| it["hit_cap"] == true)).then_some(Flaw::Compiling)
-        } else {
-            Flaw::of_kafka(|quantity| kafka.median(&results, quantity))
-                .or_else(|| Flaw::of_any_side(|quantity| corelog.median(&results, quantity)))
-        };
-        if let Some(flaw) = flaw {
-            return Err(flaw.reason().to_owned());
-        }
+        let series = ["corelog", "kafka"]
+            .map(|side| sorted(results.values(row, &format!("{side}.{}", line.quantity))));
         Ok(Pair {
-            figures: [own, other],
+            figures: series.each_ref().map(|values| median(values).expect("a fair pair has rounds")),
             is_of_zgc: false,
-            rounds: own_rounds.min(other_rounds),
+            rounds: series[0].len().min(series[1].len()),
             seconds: results.row(row)["seconds"].as_f64(),
             origin: json.clone(),
         })
@@ -352,11 +329,11 @@ mod tests {
     use crate::rig::pauses::HOSTS_MARK;
     use crate::rig::repository;
 
-    /// A report of a development build, in which both brokers have one round of `row`.
+    /// A report of a development build, in which both brokers have three rounds of `row`.
     fn report(row: &str, corelog: &[(&str, f64)], kafka: &[(&str, f64)]) -> Value {
         let mut results = Results::default();
-        results.add_round(row, "corelog", corelog);
-        results.add_round(row, "kafka", kafka);
+        results.add_rounds(row, "corelog", corelog);
+        results.add_rounds(row, "kafka", kafka);
         json!({
             "corelog": "corelog 1.2.3 (Apache Kafka 4.4.0) commit 0123456789ab",
             "is_development": true,
@@ -370,6 +347,7 @@ mod tests {
         let kafka = [&[("p50_ms", 2.5), ("p99_ms", 6.0)], kafka].concat();
         let mut network = report(ONE_MS.name, &[("p50_ms", 1.25), ("p99_ms", 1.5)], &kafka);
         network["rate"] = json!(1000.0);
+        network["baseline"] = json!({ "warm_ups": [{ "measured_compiler_percent": 1.0 }] });
         network["result"]["rows"][ONE_MS.name]["seconds"] = json!(30.0);
         let mut saved = Saved::read(&repository().join("perf/results")).unwrap();
         saved.reports.insert(NETWORK, network);
@@ -453,7 +431,7 @@ mod tests {
         for page in pages(&[("compiler_percent", 1.0), ("used_percent", 60.0), ("held_percent", 100.0)]) {
             for expected in [
                 "of 1,000 `acks=all` writes a second to one partition",
-                "| 1.25 ms | 2.5 ms | [1 × 30 s](",
+                "| 1.25 ms | 2.5 ms | [3 × 30 s](",
                 "| 1.5 ms | 6 ms |",
             ] {
                 assert!(page.contains(expected), "{expected}\n\n{page}");
@@ -492,7 +470,8 @@ mod tests {
             let [own, other] = [(2.0, own_held), (4000.0, other_held)]
                 .map(|(p99, held)| [("p99_ms", p99), ("held_percent", held)]);
             let mut rebuild = report("follower-xfs", &own, &other);
-            rebuild["baseline"] = json!({ "warm_ups": [{ "hit_cap": hit_cap }] });
+            rebuild["baseline"] =
+                json!({ "warm_ups": [{ "hit_cap": hit_cap, "measured_compiler_percent": 1.0 }] });
             let text = Saved { reports: [(BACKGROUND, rebuild)].into(), ..Saved::default() }.readme();
             assert!(text.contains(expected), "{expected}\n\n{text}");
         }
@@ -505,7 +484,8 @@ mod tests {
             ("/baseline/warm_ups", json!([])),
         ] {
             let mut rebuild = report("follower-xfs", &[("p99_ms", 2.0)], &[("p99_ms", 4000.0)]);
-            rebuild["baseline"] = json!({ "warm_ups": [{ "hit_cap": false }] });
+            rebuild["baseline"] =
+                json!({ "warm_ups": [{ "hit_cap": false, "measured_compiler_percent": 1.0 }] });
             let is_shown = |rebuild: &Value| {
                 let saved = Saved { reports: [(BACKGROUND, rebuild.clone())].into(), ..Saved::default() };
                 saved.readme().contains("background.md")

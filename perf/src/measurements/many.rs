@@ -59,13 +59,16 @@ const TIMEOUT: u64 = 300 * SECOND;
 pub fn compare(run: &Run) -> io::Result<Report> {
     let Run { setup, topics, partitions, rounds, .. } = run;
     let method = format!(
-        "{topics} topics of {partitions} partitions, one after the other; Kafka gets at most {} topics. *Bare* is the file system \
+        "{topics} topics of {partitions} partitions, one after the other. *Bare* is the file system \
          alone: the same directories with the same files, made and synced together, in the same minute. A start lasts until the \
          first record. The steady loads of {RATE} produces a second have {rounds} rounds, taken in turn on this server and on one \
-         of the same kind with 16 partitions (*few*). Kafka is warmed for those; its other figures are of a new JVM.",
-        run.kafka_topics
+         of the same kind with 16 partitions (*few*)."
     );
     let mut report = setup.begin("many", "Many partitions", &method)?;
+    report.kafka_method = format!(
+        "It gets at most {} of the topics, and is warmed only for the steady loads.",
+        run.kafka_topics
+    );
     report.baseline = Some(run.baseline);
     for server in setup.brokers().filter(|server| run.topics_of(*server) > 0) {
         let result = measure_server(run, server, &mut report);

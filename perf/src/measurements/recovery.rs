@@ -48,10 +48,11 @@ pub fn compare(run: &Run) -> io::Result<Report> {
         "{partitions} partitions of {SEGMENT_MIB} MiB above the recovery point, in idempotent batches of {batch_size} bytes, after \
          kill -9; on one CPU. All of it is written back before: what is not costs its sync as well. Cold is evicted with \
          `POSIX_FADV_DONTNEED`. The raw scan, right before each start, reads 1 MiB at a time and computes the checksums. Of Corelog \
-         the whole start counts, until every partition names its end; of Kafka only what its log says that loading the logs took. \
-         {rounds} rounds, and {kafka_rounds} of Kafka."
+         the whole start counts, until every partition names its end. {rounds} rounds."
     );
     let mut report = setup.begin("recovery", "Recovery", &method)?;
+    report.kafka_method =
+        format!("Its {kafka_rounds} rounds count only what its log says that loading the logs took.");
     report.goal("warm", "of_scan_ratio", Against::Nothing, AtMost(2.0));
     report.goal("cold", "of_scan_ratio", Against::Nothing, AtMost(1.3));
     let gib = f64::from(*partitions) * SEGMENT_MIB as f64 / 1024.0;

@@ -5,7 +5,7 @@ pub mod baseline;
 pub(crate) mod binary;
 pub mod machine;
 pub(crate) mod memory_limit;
-pub(crate) mod pairing;
+pub mod pairing;
 pub mod pauses;
 pub mod report;
 pub mod results;

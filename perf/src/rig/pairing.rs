@@ -1,18 +1,20 @@
-//! Decides whether a figure of Kafka may stand beside one of Corelog. The manual, the README and the
-//! headline's goals use it.
+//! Decides whether a figure of Kafka may stand beside one of Corelog.
 //!
-//! Invariants:
+//! [`check`] is enough for a goal:
 //! - Both figures are of the same machine and the same file system.
 //! - A latency or a CPU share is compared only at one rate, which both brokers held. Behind a backlog, a
 //!   latency grows with the length of the round.
 //! - Kafka's tail is not explained by the host's pauses, unless it is shorter than Corelog's even so.
+//!
+//! A page has a ratio to Kafka only for a *fair pair*, which also has no [`Flaw`].
 
 use std::fmt;
 
 use serde_json::Value;
 
+use crate::rig::baseline::COMPILER_PERCENT_MAX;
 use crate::rig::report::HELD_PERCENT_MIN;
-use crate::rig::results::Results;
+use crate::rig::results::{Results, median, number, sorted};
 use crate::rig::servers::KAFKA_ZGC;
 
 /// The series of one side in one row.
@@ -45,6 +47,24 @@ pub(crate) enum Mismatch {
     Disturbed,
 }
 
+/// Why two figures that may be compared are still no fair pair.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Flaw {
+    Disturbed,
+    Compiling,
+    Busy,
+    FewRounds,
+    Untuned,
+}
+
+/// What a result's page shows of one quantity of Kafka.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Shown {
+    Nothing,
+    Figure,
+    FigureAndRatio,
+}
+
 /// Where a side had its log dirs.
 #[derive(PartialEq)]
 enum Volume {
@@ -57,6 +77,16 @@ enum Volume {
 pub(crate) const ZGC_IN_DATA_FOLDER: &str = "zgc_in_data_folder";
 /// A median latency from which on a client that reports no rate has a backlog.
 pub(crate) const BACKLOG_MS: f64 = 500.0;
+pub const ROUNDS_MIN: usize = 3;
+/// The share of all CPUs that the nodes, the generator and the network used.
+pub(crate) const USED: &str = "used_percent";
+/// From this load of its CPUs on, Kafka's latency is that of a broker without CPU to spare.
+pub(crate) const USED_PERCENT_MAX: f64 = 80.0;
+/// The share of all CPUs that other processes and the host took.
+pub(crate) const FOREIGN: &str = "foreign_percent";
+pub(crate) const FOREIGN_PERCENT_MAX: f64 = 10.0;
+pub(crate) const HELD: &str = "held_percent";
+const COMPILER: &str = "compiler_percent";
 
 /// Checks that `quantity` may be compared between the two sides.
 pub(crate) fn check(
@@ -78,14 +108,7 @@ pub(crate) fn check(
         return Err(Mismatch::FileSystem);
     }
     if depends_on_rate(quantity) {
-        if sides.iter().any(|side| side.has_backlog(results)) {
-            return Err(Mismatch::Backlog);
-        }
-        if let [Some(one), Some(other)] = sides.map(|side| side.median(results, "requests_per_s"))
-            && 100.0 * one.min(other) < HELD_PERCENT_MIN * one.max(other)
-        {
-            return Err(Mismatch::Rate);
-        }
+        check_rate(results, sides)?;
     }
     // A pause can only lengthen a tail, so it cannot explain why Kafka won.
     let tails = sides.map(|side| side.median(results, quantity));
@@ -94,6 +117,121 @@ pub(crate) fn check(
         return Err(Mismatch::Disturbed);
     }
     Ok(())
+}
+
+fn check_rate(results: &Results, sides: [Side<'_>; 2]) -> Result<(), Mismatch> {
+    if sides.iter().any(|side| side.has_backlog(results)) {
+        return Err(Mismatch::Backlog);
+    }
+    match sides.map(|side| side.median(results, "requests_per_s")) {
+        [Some(one), Some(other)] if 100.0 * one.min(other) < HELD_PERCENT_MIN * one.max(other) => {
+            Err(Mismatch::Rate)
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Checks what the series of both sides can show, except whether Kafka was warm: that depends on the command.
+pub(crate) fn check_rounds(
+    results: &Results,
+    quantity: &str,
+    corelog: Side<'_>,
+    kafka: Side<'_>,
+) -> Result<(), Flaw> {
+    let sides = [corelog, kafka];
+    if sides.iter().any(|side| side.values(results, quantity).len() < ROUNDS_MIN) {
+        return Err(Flaw::FewRounds);
+    }
+    // Without CPU to spare, a latency measures Kafka's queues. Its throughput and its CPU time still count.
+    let is_busy = is_latency(quantity) && (kafka.is_busy(results) || check_rate(results, sides).is_err());
+    if is_busy || kafka.has_backlog(results) {
+        return Err(Flaw::Busy);
+    }
+    let is_disturbed =
+        |side: &Side<'_>| side.median(results, FOREIGN).is_some_and(|it| it > FOREIGN_PERCENT_MAX);
+    if (is_latency(quantity) || depends_on_rate(quantity)) && sides.iter().any(is_disturbed) {
+        return Err(Flaw::Disturbed);
+    }
+    Ok(())
+}
+
+/// Checks for a fair pair in `json`, the saved report of `command`. The error is the reason.
+pub(crate) fn check_report(command: &str, json: &Value, row: &str, quantity: &str) -> Result<(), String> {
+    let results = Results(json["result"].clone());
+    let [corelog, kafka] = ["corelog", "kafka"].map(|name| Side { row, name });
+    let [own_rounds, other_rounds] = [corelog, kafka].map(|side| side.values(&results, quantity).len());
+    if own_rounds == 0 || other_rounds == 0 {
+        return Err("a broker was not measured".to_owned());
+    }
+    // `perf background` leaves a failed round of Kafka out.
+    if (command == "background" && other_rounds < own_rounds) || json["failures"].get(0).is_some() {
+        return Err("a round failed".to_owned());
+    }
+    check(&results, quantity, corelog, kafka).map_err(|mismatch| mismatch.to_string())?;
+    let checked = match (command, row, quantity) {
+        // Kafka's one fetcher also copies the new replica. With more fetchers it mostly holds this rate.
+        ("background", _, "second_producer_mb_per_s") => Err(Flaw::Untuned),
+        // The reads occupy Kafka's one network thread.
+        ("tiered", "produces", _) => Err(Flaw::Untuned),
+        // The work of a start or a fail-over falls to a new JVM in production too.
+        _ if row == "start" || json["baseline"].is_null() => Ok(()),
+        _ if kafka.is_warm(&results).unwrap_or_else(|| was_warmed(&json["baseline"])) => Ok(()),
+        _ => Err(Flaw::Compiling),
+    };
+    checked.and(check_rounds(&results, quantity, corelog, kafka)).map_err(|flaw| flaw.reason().to_owned())
+}
+
+/// Whether each warm-up was complete, and Kafka's compiler then stayed idle.
+fn was_warmed(baseline: &Value) -> bool {
+    let warm_ups = baseline["warm_ups"].as_array().map_or(&[][..], Vec::as_slice);
+    let measured = warm_ups.iter().filter_map(|it| it["measured_compiler_percent"].as_f64());
+    warm_ups.iter().all(|it| it["hit_cap"] != true)
+        && median(&sorted(measured.collect())).is_some_and(|it| it < COMPILER_PERCENT_MAX)
+}
+
+/// Decides what a page shows of each of `quantities`, which are all of Kafka's row. A figure in which Kafka
+/// is ahead is never hidden. The conditions of the rounds accompany any figure, without a ratio.
+pub(crate) fn shown(
+    results: &Results,
+    quantities: &[&str],
+    [corelog, kafka]: [Side<'_>; 2],
+    is_fair: impl Fn(&str) -> bool,
+) -> Vec<Shown> {
+    let is_paced = kafka.median(results, HELD).is_some();
+    let is_condition = |quantity: &str| {
+        ["probe_", "scan_", "bare_", "send_delay_"].iter().any(|prefix| quantity.starts_with(prefix))
+            || (quantity.ends_with("_percent") && !matches!(quantity, "cpu_percent" | "idle_percent"))
+            || matches!(quantity, "times" | "partitions" | "lost_packets")
+            || (quantity == "requests_per_s" && is_paced)
+    };
+    let is_kafka_ahead = |quantity: &str| {
+        let is_more_better = quantity.ends_with("_per_s") || quantity.ends_with("_per_cpu_s");
+        let [own, other] = [corelog, kafka].map(|side| sorted(side.values(results, quantity)));
+        let leads =
+            |(own, other): (f64, f64)| number(own) != number(other) && (other > own) == is_more_better;
+        let longest = own.last().copied().zip(other.last().copied()).filter(|_| quantity == "max_ms");
+        // A ratio to a broker's own quiet latency does not say which is ahead.
+        !quantity.ends_with("_times_quiet")
+            && median(&own).zip(median(&other)).into_iter().chain(longest).any(leads)
+    };
+    let judge = |quantity: &str| match quantity {
+        _ if is_condition(quantity) => None,
+        _ if is_fair(quantity) => Some(Shown::FigureAndRatio),
+        _ if is_kafka_ahead(quantity) => Some(Shown::Figure),
+        _ => Some(Shown::Nothing),
+    };
+    let judged: Vec<_> = quantities.iter().map(|quantity| judge(quantity)).collect();
+    let has_figure = judged.iter().flatten().any(|it| *it != Shown::Nothing);
+    judged
+        .into_iter()
+        .map(|it| it.unwrap_or(if has_figure { Shown::Figure } else { Shown::Nothing }))
+        .collect()
+}
+
+/// True of any name with a quantile or a maximum in it, such as `quiet_p99_ms`.
+fn is_latency(quantity: &str) -> bool {
+    let is_quantile = |word: &str| word.strip_prefix('p').is_some_and(|it| it.parse::<u32>().is_ok());
+    quantity.split('_').any(|word| is_quantile(word) || matches!(word, "max" | "longest"))
 }
 
 /// True of a CPU share, and of a quantile such as `p99_ms`.
@@ -108,8 +246,25 @@ impl Side<'_> {
         results.median(self.row, &format!("{}.{quantity}", self.name))
     }
 
+    /// Whether Kafka's compiler was idle in the rounds. `None` if the row does not record that.
+    pub(crate) fn is_warm(self, results: &Results) -> Option<bool> {
+        self.median(results, COMPILER).map(|it| it < COMPILER_PERCENT_MAX)
+    }
+
+    fn values(self, results: &Results, quantity: &str) -> Vec<f64> {
+        results.values(self.row, &format!("{}.{quantity}", self.name))
+    }
+
+    /// `server_percent` is of the server's one CPU, and `cpu_percent` of one core for a whole cluster.
+    fn is_busy(self, results: &Results) -> bool {
+        let cpus = results.row(self.row)["environment"]["cpus"].as_f64();
+        let cluster = self.median(results, "cpu_percent").zip(cpus).map(|(percent, cpus)| percent / cpus);
+        let others = [USED, "machine_percent", "server_percent"].map(|it| self.median(results, it));
+        others.into_iter().chain([cluster]).flatten().any(|percent| percent >= USED_PERCENT_MAX)
+    }
+
     fn has_backlog(self, results: &Results) -> bool {
-        match self.median(results, "held_percent") {
+        match self.median(results, HELD) {
             Some(held) => held < HELD_PERCENT_MIN,
             None => self.median(results, "p50_ms").is_some_and(|p50| p50 >= BACKLOG_MS),
         }
@@ -123,6 +278,18 @@ impl Side<'_> {
             Volume::NewExt4
         } else {
             Volume::DataFolder
+        }
+    }
+}
+
+impl Flaw {
+    pub(crate) fn reason(self) -> &'static str {
+        match self {
+            Self::Disturbed => "other processes or the host took too much CPU",
+            Self::Compiling => "Kafka was still compiling",
+            Self::Busy => "Kafka was too busy at this rate",
+            Self::FewRounds => "there are too few rounds",
+            Self::Untuned => "Kafka was not tuned for this work",
         }
     }
 }
@@ -178,6 +345,34 @@ mod tests {
         assert_eq!(verdict("p99_ms", &tails(2.0, 11.0)), Err(Mismatch::Disturbed));
         assert_eq!(verdict("p99_ms", &tails(2.0, 1.0)), Ok(()));
         assert_eq!(verdict("p99_ms", &tails(28.0, 11.0)), Ok(()));
+    }
+
+    #[test]
+    fn busy_kafka_has_a_fair_throughput_and_cpu_share_but_no_fair_latency() {
+        for load in
+            [("cpu_percent", 169.0), (USED, 80.0), ("machine_percent", 99.0), ("server_percent", 86.0)]
+        {
+            for (quantity, expected) in [
+                ("p99_ms", Err(Flaw::Busy)),
+                ("quiet_p50_us", Err(Flaw::Busy)),
+                ("longest_ms", Err(Flaw::Busy)),
+                ("mb_per_s", Ok(())),
+                ("cpu_s_per_gb", Ok(())),
+            ] {
+                let mut results = Results::default();
+                results.row_mut("row")["environment"] = json!({ "cpus": 2 });
+                results.add_rounds("row", "corelog", &[(quantity, 1.0)]);
+                results.add_rounds("row", "kafka", &[(quantity, 9.0)]);
+                let [corelog, kafka] = ["corelog", "kafka"].map(|name| Side { row: "row", name });
+                assert_eq!(check_rounds(&results, quantity, corelog, kafka), Ok(()));
+                results.add_rounds("row", "kafka", &[load]);
+                assert_eq!(
+                    check_rounds(&results, quantity, corelog, kafka),
+                    expected,
+                    "{quantity}, {load:?}"
+                );
+            }
+        }
     }
 
     #[test]

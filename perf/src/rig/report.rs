@@ -2,8 +2,11 @@
 //!
 //! A command adds the figures of each round and names its goals. The tables follow from those.
 //!
-//! Invariant: the goals are on the terminal and in the JSON, and on no page.
+//! Invariants:
+//! - The goals are on the terminal and in the JSON, and on no page.
+//! - The terminal and the JSON have every figure. A page has those of Kafka that [`pairing`] allows.
 
+use std::collections::BTreeSet;
 use std::fmt::{self, Display, Write};
 use std::fs;
 use std::io;
@@ -15,6 +18,7 @@ use crate::clock;
 use crate::generator::outcome::Outcome;
 use crate::rig::baseline::{Baseline, COMPILER_PERCENT_MAX, WarmUp};
 use crate::rig::machine::{self, CpuTime};
+use crate::rig::pairing::{self, Shown, Side};
 use crate::rig::pauses::{HOSTS_MARK, HOSTS_NOTE};
 use crate::rig::results::{self, Results, median, number, sorted};
 use crate::rig::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION};
@@ -31,6 +35,8 @@ pub struct Report {
     stem: &'static str,
     /// The title and the method.
     head: String,
+    /// The part of the method that matters only beside Kafka's figures.
+    pub kafka_method: String,
     results: Results,
     /// Each row with each of its quantities, and the sides, in the order of their first figures.
     lines: Vec<(String, String)>,
@@ -163,12 +169,22 @@ impl Report {
     fn render(&self, medium: Medium) -> String {
         text(|out| {
             writeln!(out, "{}\n", self.head)?;
-            self.put_figures(out)?;
+            let shown = self.shown_of_kafka(medium, &self.json());
+            self.put_figures(out, &shown)?;
+            let has_kafka = self.shows_kafka(&shown);
+            if has_kafka {
+                let space = if self.kafka_method.is_empty() { "" } else { " " };
+                writeln!(
+                    out,
+                    "\nKafka {KAFKA_VERSION} has a heap of {KAFKA_HEAP}, and `{KAFKA_OPTIONS}` if it has one CPU.{space}{}",
+                    self.kafka_method
+                )?;
+            }
             if medium == Medium::Terminal {
                 self.put_goals(out)?;
             }
             self.notes.iter().try_for_each(|note| writeln!(out, "\n{note}"))?;
-            if let Some(baseline) = self.baseline {
+            if let Some(baseline) = self.baseline.filter(|_| has_kafka || medium == Medium::Terminal) {
                 baseline.put_section(out, &self.warm_ups, &self.idle_rows())?;
             }
             writeln!(out, "\n## The machine\n\n```json\n{:#}\n```", self.fields["environment"])
@@ -178,56 +194,84 @@ impl Report {
     /// Replaces the files of the previous run. Returns the path of the tables.
     pub fn save(&self, folder: &Path) -> io::Result<PathBuf> {
         fs::create_dir_all(folder)?;
-        let (path, mut json) = (folder.join(format!("{}.md", self.stem)), self.fields.clone());
+        let path = folder.join(format!("{}.md", self.stem));
+        fs::write(path.with_extension("json"), format!("{}\n", self.json()))?;
+        self.plot.iter().try_for_each(|plot| fs::write(path.with_extension("svg"), plot))?;
+        fs::write(&path, self.render(Medium::Page)).map(|()| path)
+    }
+
+    fn json(&self) -> Value {
+        let mut json = self.fields.clone();
         json["result"] = self.results.0.clone();
         let goals = self.goals.iter().filter_map(|goal| self.judge(goal));
         json["goals"] = goals.map(|cells| GOAL_FIELDS.into_iter().zip(cells).collect::<Value>()).collect();
         if let Some(baseline) = self.baseline {
             json["baseline"] = baseline.figures(&self.warm_ups);
         }
-        fs::write(path.with_extension("json"), format!("{json}\n"))?;
-        self.plot.iter().try_for_each(|plot| fs::write(path.with_extension("svg"), plot))?;
-        fs::write(&path, self.render(Medium::Page)).map(|()| path)
+        json
+    }
+
+    /// One for each of `lines`. A run without Corelog has no pairs, and shows all.
+    fn shown_of_kafka(&self, medium: Medium, json: &Value) -> Vec<Shown> {
+        let mut shown = vec![Shown::FigureAndRatio; self.lines.len()];
+        if medium == Medium::Terminal || !self.sides.iter().any(|side| side == "corelog") {
+            return shown;
+        }
+        for row in self.lines.iter().map(|(row, _)| row).collect::<BTreeSet<_>>() {
+            let lines = self.lines.iter().enumerate().filter(|(_, line)| line.0 == *row);
+            let (indexes, quantities): (Vec<_>, Vec<_>) =
+                lines.map(|(at, line)| (at, line.1.as_str())).unzip();
+            let sides = ["corelog", "kafka"].map(|name| Side { row, name });
+            let is_fair = |quantity: &str| pairing::check_report(self.stem, json, row, quantity).is_ok();
+            for (at, it) in
+                indexes.into_iter().zip(pairing::shown(&self.results, &quantities, sides, is_fair))
+            {
+                shown[at] = it;
+            }
+        }
+        shown
+    }
+
+    fn shows_kafka(&self, shown: &[Shown]) -> bool {
+        self.sides.iter().any(|side| side == "kafka") && shown.iter().any(|it| *it != Shown::Nothing)
     }
 
     /// With several sides, the table also has Corelog's median, or the first side's, divided by each other.
-    fn put_figures(&self, out: &mut String) -> fmt::Result {
-        let Some(first) = self.sides.iter().find(|side| *side == "corelog").or(self.sides.first()) else {
+    fn put_figures(&self, out: &mut String, shown: &[Shown]) -> fmt::Result {
+        let sides = self.sides.iter().filter(|side| *side != "kafka" || self.shows_kafka(shown));
+        let sides: Vec<_> = sides.cloned().collect();
+        let Some(first) = sides.iter().find(|side| *side == "corelog").or(sides.first()) else {
             return Ok(());
         };
-        let others = self.sides.iter().filter(|side| *side != first);
+        let others = sides.iter().filter(|side| *side != first);
         let ratios = others.clone().map(|side| format!("{first} / {side}")).collect();
-        let mut table =
-            Table::begin(out, [cells!["", "median (range)"], self.sides.clone(), ratios].concat());
-        let mut lines: Vec<_> = self.lines.iter().collect();
-        lines.sort_by_key(|(row, _)| self.lines.iter().position(|line| line.0 == *row));
+        let mut table = Table::begin(out, [cells!["", "median (range)"], sides.clone(), ratios].concat());
+        let mut lines: Vec<_> = self.lines.iter().zip(shown).collect();
+        lines.sort_by_key(|((row, _), _)| self.lines.iter().position(|line| line.0 == *row));
         let (mut above, mut has_mark) = ("", false);
-        for (row, quantity) in lines {
-            let is_repeated = std::mem::replace(&mut above, row) == row;
-            let mut cells = cells![if is_repeated { "" } else { row }, format!("`{quantity}`")];
-            for side in &self.sides {
+        for ((row, quantity), of_kafka) in lines {
+            let shown = |side: &str| if side == "kafka" { *of_kafka } else { Shown::FigureAndRatio };
+            let figures = sides.iter().map(|side| {
+                if shown(side) == Shown::Nothing {
+                    return String::new();
+                }
                 let is_hosts = self.is_hosts(row, side, quantity);
                 has_mark |= is_hosts;
-                cells.push(range(&self.values(row, side, quantity)) + if is_hosts { HOSTS_MARK } else { "" });
+                range(&self.values(row, side, quantity)) + if is_hosts { HOSTS_MARK } else { "" }
+            });
+            let figures: Vec<_> = figures.collect();
+            if figures.iter().all(String::is_empty) {
+                continue;
             }
-            let ratio = |side| Some(self.median(row, first, quantity)? / self.median(row, side, quantity)?);
-            cells.extend(
-                others
-                    .clone()
-                    .map(|side| ratio(side).filter(|it| it.is_finite()).map(number).unwrap_or_default()),
-            );
-            table.push(cells);
+            let ratios = others.clone().map(|side| {
+                let ratio = self.median(row, first, quantity)? / self.median(row, side, quantity)?;
+                (ratio.is_finite() && shown(side) == Shown::FigureAndRatio).then(|| number(ratio))
+            });
+            let is_repeated = std::mem::replace(&mut above, row) == row;
+            let names = cells![if is_repeated { "" } else { row }, format!("`{quantity}`")];
+            table.push([names, figures, ratios.map(Option::unwrap_or_default).collect()].concat());
         }
-        if has_mark {
-            writeln!(out, "\n{HOSTS_NOTE}")?;
-        }
-        if self.sides.iter().any(|side| side == "kafka") {
-            writeln!(
-                out,
-                "\nKafka {KAFKA_VERSION} has a heap of {KAFKA_HEAP}, and `{KAFKA_OPTIONS}` if it has one CPU."
-            )?;
-        }
-        Ok(())
+        if has_mark { writeln!(out, "\n{HOSTS_NOTE}") } else { Ok(()) }
     }
 
     fn put_goals(&self, out: &mut String) -> fmt::Result {
@@ -414,6 +458,87 @@ mod tests {
         );
         check(&report, "| ours | `p99_ms` | 9 | at most 1 | no |");
         check(&report, "| at most 1 | no, but the figure is the host's |");
+    }
+
+    /// `rounds` equal rounds after a warm-up, in which Kafka's compiler used `compiler_percent`.
+    fn catch_up(rounds: usize, compiler_percent: f64, kafka: &[(&str, f64)]) -> Report {
+        let warm_up = WarmUp {
+            seconds: 60.0,
+            passes: 6,
+            compiler_percent: 1.0,
+            measured_compiler_percent: compiler_percent,
+        };
+        let baseline = Some(Baseline { warm_seconds_max: 300.0, tuning: &[] });
+        let mut report = Report { baseline, warm_ups: vec![warm_up], ..Report::default() };
+        for _ in 0..rounds {
+            report.add("row", "corelog", &[("mb_per_s", 600.0), ("p99_ms", 2.0), ("steal_percent", 1.0)]);
+            report.add("row", "kafka", kafka);
+        }
+        report
+    }
+
+    #[test]
+    fn page_has_kafkas_figure_and_a_ratio_only_for_a_fair_pair() {
+        let kafka = [("mb_per_s", 200.0), ("p99_ms", 8.0), ("steal_percent", 4.0)];
+        let with = |figure| [&kafka[..], &[figure]].concat();
+        let page = catch_up(3, 1.0, &kafka).render(Medium::Page);
+        for expected in ["| 200 (200..200) | 3 |", "| 8 (8..8) | 0.25 |", "| 4 (4..4) |  |"] {
+            assert!(page.contains(expected), "{expected}\n{page}");
+        }
+        let page = catch_up(3, 1.0, &with(("server_percent", 95.0))).render(Medium::Page);
+        assert!(page.contains("| 200 (200..200) | 3 |") && page.contains("| 2 (2..2) |  |  |"), "{page}");
+        for unfair in [
+            catch_up(2, 1.0, &kafka),
+            catch_up(3, 8.8, &kafka),
+            catch_up(3, 1.0, &with(("held_percent", 49.0))),
+        ] {
+            let page = unfair.render(Medium::Page);
+            assert!(
+                page.contains("| 600 (600..600) |\n") && !page.to_lowercase().contains("kafka"),
+                "{page}"
+            );
+            check(&unfair, "| 200 (200..200) | 3 |");
+        }
+    }
+
+    #[test]
+    fn page_keeps_an_unfair_figure_in_which_kafka_is_ahead() {
+        for (kafka, expected) in [(("mb_per_s", 900.0), "| 900 |  |"), (("p99_ms", 1.5), "| 1.5 |  |")] {
+            let page = catch_up(1, 8.8, &[kafka]).render(Medium::Page);
+            assert!(page.contains(expected), "{expected}\n{page}");
+        }
+    }
+
+    /// The JSON lacks the method, so only the table can be rendered again. The page gives its order.
+    #[test]
+    fn tables_of_the_saved_pages_match_their_results() {
+        for entry in fs::read_dir(crate::rig::repository().join("perf/results")).unwrap() {
+            let path = entry.unwrap().path();
+            let page = fs::read_to_string(&path).unwrap();
+            let Some(start) = page.find("| | median (range) |") else { continue };
+            let json: Value =
+                serde_json::from_slice(&fs::read(path.with_extension("json")).unwrap()).unwrap();
+            let stem = path.file_stem().unwrap().to_str().unwrap().to_owned().leak();
+            let mut report = Report { stem, results: Results(json["result"].clone()), ..Report::default() };
+            let table = page[start..].split_inclusive('\n').take_while(|line| line.starts_with('|'));
+            let (table, mut row): (String, _) = (table.collect(), "");
+            let mut lines = table.lines().map(|line| line.split('|').map(str::trim).collect::<Vec<_>>());
+            let sides = lines.next().unwrap().into_iter().skip(3);
+            report.sides =
+                sides.filter(|it| !it.is_empty() && !it.contains(" / ")).map(str::to_owned).collect();
+            for cells in lines.skip(1) {
+                row = if cells[1].is_empty() { row } else { cells[1] };
+                report.lines.push((row.to_owned(), cells[2].trim_matches('`').to_owned()));
+            }
+            let figures = text(|out| report.put_figures(out, &report.shown_of_kafka(Medium::Page, &json)));
+            let expected: String =
+                figures.split_inclusive('\n').take_while(|it| it.starts_with('|')).collect();
+            if std::env::var_os("UPDATE_EXPECT").is_some() {
+                fs::write(&path, page.replace(&table, &expected)).unwrap();
+            } else {
+                assert!(table == expected, "{stem}.md is outdated: run `UPDATE_EXPECT=1 cargo test -p perf`");
+            }
+        }
     }
 
     #[test]

@@ -28,6 +28,12 @@ impl Results {
         println!("{line}");
     }
 
+    /// Adds as many equal rounds as a fair pair needs.
+    #[cfg(test)]
+    pub(crate) fn add_rounds(&mut self, row: impl Display, side: impl Display, figures: &[(&str, f64)]) {
+        (0..super::pairing::ROUNDS_MIN).for_each(|_| self.add_round(&row, &side, figures));
+    }
+
     pub(crate) fn add(&mut self, row: impl Display, series: &str, value: f64) {
         push(&mut self.row_mut(row)["series"][series], json!(value));
     }

@@ -35,10 +35,13 @@ pub(crate) const BROKER_CRASH: &str = "crash of a broker until the changes of al
 pub fn compare(setup: &Setup, topics: usize) -> io::Result<Report> {
     let method = format!(
         "{topics} topics of {PARTITIONS} partitions with three replicas. Three controllers with default timeouts share all CPUs; \
-         three played brokers register and send heartbeats, and fetch no metadata. Kafka learns of a crash by the end of the \
-         session, 9 s; a fencing request does not wait for that. Each step once, on JVMs that have just started and are not warmed."
+         three played brokers register and send heartbeats, and fetch no metadata. Each step runs once."
     );
     let mut report = setup.begin("controllers", "Controllers of many partitions", &method)?;
+    report.kafka_method =
+        "It learns of a crash by the end of the session, 9 s; a fencing request does not wait for that. \
+                           Its JVMs have just started and are not warmed."
+            .to_owned();
     for (row, unit, limit) in ROWS {
         limit.into_iter().for_each(|limit| report.goal(row, unit, Against::Nothing, AtMost(limit)));
     }

@@ -28,6 +28,7 @@ use crate::generator::produce::{Connected, ProduceLoad, Until};
 use crate::generator::template::{Batch, Topic};
 use crate::rig::bare::replicated::{BareCluster, Link};
 use crate::rig::baseline::{Baseline, COMPILER_PERCENT_MAX};
+use crate::rig::pairing::{FOREIGN, FOREIGN_PERCENT_MAX, Flaw, HELD, ROUNDS_MIN, USED, USED_PERCENT_MAX};
 use crate::rig::report::Bound::AtMost;
 use crate::rig::report::{Against, HELD_PERCENT_MIN, Report};
 use crate::rig::results::{Figures, latencies, median, number, sorted};
@@ -80,14 +81,6 @@ enum Nodes {
 /// The rounds of one side in one row.
 type Rounds = io::Result<Vec<Figures>>;
 
-/// Why the latencies of a row are not published.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Flaw {
-    Disturbed,
-    Compiling,
-    Busy,
-}
-
 const NO_DELAY: Row = Row { name: "0ms", round_trip_ms: 0, lost_per_million: 0, has_batches: false };
 pub const ONE_MS: Row = Row { name: "1ms", round_trip_ms: 1, ..NO_DELAY };
 const ONE_MS_LOSS: Row = Row { name: "1ms-loss", lost_per_million: 100, ..ONE_MS };
@@ -98,17 +91,8 @@ const TEN_MS_BATCHES: Row = Row { name: "10ms-batches", has_batches: true, ..TEN
 /// Corelog's followers then fetch the partition on another connection.
 pub const ROWS: [Row; 6] = [TEN_MS_LOSS, TEN_MS, ONE_MS_LOSS, NO_DELAY, ONE_MS, TEN_MS_BATCHES];
 
-/// The share of all CPUs that the nodes, the generator and the network used.
-const USED: &str = "used_percent";
-/// From this load of the machine on, Kafka's latency is that of a broker without CPU to spare.
-const USED_PERCENT_MAX: f64 = 80.0;
 /// The load that the choice of a rate aims below, since later rounds vary.
 const USED_PERCENT_CHOSEN_MAX: f64 = USED_PERCENT_MAX - 8.0;
-/// The share of all CPUs that other processes and the host took.
-const FOREIGN: &str = "foreign_percent";
-const FOREIGN_PERCENT_MAX: f64 = 10.0;
-const HELD: &str = "held_percent";
-const PUBLISHED_ROUNDS_MIN: usize = 3;
 const LOWER_RATES: [f64; 5] = [800.0, 600.0, 450.0, 300.0, 200.0];
 const CHOICE_SECONDS: f64 = 3.0;
 const VALUE_SIZE: usize = 1024;
@@ -236,12 +220,12 @@ fn measure_kafka_rows(
     let rows = run.rows.iter().map(|&row| Ok((row, measure(run, row)?)));
     let mut rows = rows.collect::<io::Result<Vec<_>>>()?;
     let flaw = rows.iter().find(|(row, _)| *row == ONE_MS).and_then(|(_, rounds)| match rounds {
-        Ok(rounds) => Flaw::of_kafka(|quantity| {
+        Ok(rounds) => flaw_of_kafka(|quantity| {
             median(&sorted(rounds.iter().filter_map(|round| figure(round, quantity)).collect()))
         }),
         Err(_) => Some(Flaw::Busy),
     });
-    if let Some(flaw) = flaw.filter(|_| run.rounds >= PUBLISHED_ROUNDS_MIN) {
+    if let Some(flaw) = flaw.filter(|_| run.rounds >= ROUNDS_MIN) {
         report.note(format!("Kafka's `{}` was repeated. The first time, {}.", ONE_MS.name, flaw.reason()));
         rows.retain(|(row, _)| *row != ONE_MS);
         let lower = LOWER_RATES.into_iter().find(|lower| *lower < run.rate);
@@ -366,30 +350,16 @@ fn add_rounds(report: &mut Report, row: Row, side: &str, rounds: Rounds) -> Opti
     }
 }
 
-impl Flaw {
-    /// `median` returns that of a quantity over one side's rounds.
-    pub(crate) fn of_any_side(median: impl Fn(&str) -> Option<f64>) -> Option<Self> {
-        median(FOREIGN).is_some_and(|it| it > FOREIGN_PERCENT_MAX).then_some(Self::Disturbed)
-    }
-
-    /// As in the headline's rows, the compiler is judged by the measured rounds, however the warm-up ended.
-    pub(crate) fn of_kafka(median: impl Fn(&str) -> Option<f64>) -> Option<Self> {
-        let reaches = |quantity, limit| median(quantity).is_some_and(|it| it >= limit);
-        if reaches(USED, USED_PERCENT_MAX) || median(HELD).is_some_and(|it| it < HELD_PERCENT_MIN) {
-            Some(Self::Busy)
-        } else if reaches("compiler_percent", COMPILER_PERCENT_MAX) {
-            Some(Self::Compiling)
-        } else {
-            Self::of_any_side(&median)
-        }
-    }
-
-    pub(crate) fn reason(self) -> &'static str {
-        match self {
-            Self::Disturbed => "other processes or the host took too much CPU",
-            Self::Compiling => "Kafka was still compiling",
-            Self::Busy => "Kafka was too busy at this rate",
-        }
+/// `median` returns that of a quantity over Kafka's rounds. As in the headline's rows, the compiler is judged
+/// by the measured rounds, however the warm-up ended.
+fn flaw_of_kafka(median: impl Fn(&str) -> Option<f64>) -> Option<Flaw> {
+    let reaches = |quantity, limit| median(quantity).is_some_and(|it| it >= limit);
+    if reaches(USED, USED_PERCENT_MAX) || median(HELD).is_some_and(|it| it < HELD_PERCENT_MIN) {
+        Some(Flaw::Busy)
+    } else if reaches("compiler_percent", COMPILER_PERCENT_MAX) {
+        Some(Flaw::Compiling)
+    } else {
+        median(FOREIGN).is_some_and(|it| it > FOREIGN_PERCENT_MAX).then_some(Flaw::Disturbed)
     }
 }
 
@@ -400,7 +370,7 @@ impl Run {
         let is_changed =
             self.before.is_some() || !self.settings.is_empty() || self.baseline.tuning.is_empty();
         let is_complete = self.setup.brokers().count() >= 2 && self.rows.contains(&ONE_MS);
-        !is_changed && is_complete && self.partitions == 1 && self.rounds >= PUBLISHED_ROUNDS_MIN
+        !is_changed && is_complete && self.partitions == 1 && self.rounds >= ROUNDS_MIN
     }
 
     fn seconds_of(&self, row: Row) -> f64 {

@@ -51,13 +51,14 @@ pub fn compare(run: &Run) -> io::Result<Report> {
         "{members} members over {partitions} partitions, each on a connection of its own, send their next request as soon as they \
          have a response; no delay is set before a rebalance or an assignment. A rebalance is over when all are in one generation \
          or epoch and own everything in even shares. {rounds} groups in each protocol. Server on CPU 0, members on CPU 1. Commits \
-         have {} offsets each and run for {seconds} s. Kafka is warmed for all but the {starts} starts, which a new JVM makes. \
+         have {} offsets each and run for {seconds} s. \
          The load of a coordinator with {} offsets is what its server's log says of it; a start lasts until OffsetFetch returns \
          all offsets of a group.",
         offsets::COMMITTED_COUNT,
         run.stored_groups * *partitions as usize
     );
     let mut report = setup.begin("groups", "Groups", &method)?;
+    report.kafka_method = format!("It is warmed for all but the {starts} starts, which a new JVM makes.");
     report.baseline = Some(run.baseline);
     report.fields["seen"] = json!([]);
     for (row, _) in PROTOCOLS {

@@ -69,7 +69,7 @@ const fn goal(
 /// A bound with this limit only says which direction is better.
 const NO_GOAL: f64 = f64::NAN;
 const CPU: (&str, &str) = ("cpu_percent", "%");
-pub(super) const P99: (&str, &str) = ("p99_ms", "ms");
+const P99: (&str, &str) = ("p99_ms", "ms");
 const P50: (&str, &str) = ("p50_ms", "ms");
 const P90: (&str, &str) = ("p90_ms", "ms");
 const P999: (&str, &str) = ("p999_ms", "ms");
@@ -268,6 +268,15 @@ impl Goal {
         Ok((row, format!("{side}.{}", self.quantity)))
     }
 
+    /// The row of Kafka's figure, if Kafka is the reference.
+    pub(super) fn kafka_row(self) -> Option<Row> {
+        match self.reference {
+            Kafka => Some(self.row),
+            KafkaIn(row) => Some(row),
+            Bare(_) | Own(..) => None,
+        }
+    }
+
     pub(super) fn reference_name(self) -> &'static str {
         match self.reference {
             Kafka | KafkaIn(_) => "Kafka",
@@ -287,11 +296,9 @@ impl GoalResult {
         Some(self.own? / self.other?).filter(|ratio| ratio.is_finite() && *ratio > 0.0)
     }
 
-    /// How many times better Corelog is, and that number's label. The ratio is inverted where less is better.
-    pub(super) fn times_better(&self) -> Option<(f64, String)> {
-        let ratio = self.ratio()?;
-        let times = if matches!(self.goal.bound, AtLeast(_)) { ratio } else { ratio.recip() };
-        Some((times, number(times) + &self.marks()))
+    /// How many times better Corelog is. The ratio is inverted where less is better.
+    pub(super) fn times_better(&self) -> Option<f64> {
+        self.ratio().map(|ratio| if matches!(self.goal.bound, AtLeast(_)) { ratio } else { ratio.recip() })
     }
 
     /// The footnote marks of the ratio.

@@ -1,6 +1,8 @@
 //! Renders a headline result: the pairs for the manual, the comparisons, the plot, and all rounds.
 //!
-//! Invariant: the goals are on the terminal and in the JSON, and on no page.
+//! Invariants:
+//! - The goals are on the terminal and in the JSON, and on no page.
+//! - A page and the plot have a ratio to Kafka only for a fair pair.
 
 use std::fmt::{self, Write};
 use std::fs;
@@ -9,23 +11,24 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::goals::{self, FETCH, GOALS, Goal, GoalResult, KEYED_GOALS, P99, Reference};
+use super::goals::{self, FETCH, GOALS, Goal, GoalResult, KEYED_GOALS, Reference};
 use super::results::baseline_key;
 use super::{ROWS, Row, plot};
 use crate::rig::baseline::COMPILER_PERCENT_MAX;
-use crate::rig::pairing::Pair;
-use crate::rig::pauses::HOSTS_NOTE;
+use crate::rig::pairing::{self, Pair, ROUNDS_MIN, Shown, Side};
+use crate::rig::pauses::{HOSTS_MARK, HOSTS_NOTE};
 use crate::rig::report::{Bound, HELD_PERCENT_MIN, Medium};
 use crate::rig::results::{Results, number};
 use crate::rig::servers::KAFKA_ZGC;
 use crate::rig::table::{Table, cells, text};
 
-pub const ROUNDS_MIN: usize = 3;
-
 /// Renders the table of goals for the terminal, with the probe, the warm-ups and any failures.
 #[must_use]
 pub fn figures(results: &Results) -> String {
-    text(|out| put_figures(out, results, Medium::Terminal))
+    text(|out| {
+        put_goals(out, &evaluate_all(results))?;
+        put_conditions(out, results, &ROWS, Medium::Terminal)
+    })
 }
 
 /// Adds the goals to the JSON `file`, and writes the plot and the page beside it.
@@ -57,12 +60,9 @@ pub(crate) fn quoted(text: &str) -> String {
 }
 
 fn against_kafka(results: &Results) -> Vec<GoalResult> {
-    let goals =
-        KEYED_GOALS.into_iter().chain(GOALS).map(|goal| if goal.row == Row::Fetch { FETCH } else { goal });
-    // That p99 depends on the file system, so it appears only beside the others, among the goals.
-    let is_compared =
-        |goal: &Goal| goal.reference == Reference::Kafka && (goal.row, goal.quantity) != (Row::Steady, P99.0);
-    goals.filter(is_compared).map(|goal| goal.evaluate_as_published(results)).collect()
+    let goals = KEYED_GOALS.into_iter().chain(GOALS).chain([FETCH]);
+    let fair = goals.filter(|goal| pair_of(results, *goal).is_some());
+    fair.map(|goal| goal.evaluate_as_published(results)).collect()
 }
 
 fn ratio_of(result: &GoalResult) -> String {
@@ -92,20 +92,49 @@ fn evaluate_all(results: &Results) -> Vec<GoalResult> {
     goals.map(|goal| goal.evaluate_as_published(results)).collect()
 }
 
-fn put_figures(out: &mut String, results: &Results, medium: Medium) -> fmt::Result {
-    put_comparisons(out, &evaluate_all(results), medium)?;
-    put_conditions(out, results, &ROWS)
+/// The table of a page. An unfair pair keeps Corelog's figure alone.
+pub(super) fn put_comparisons(
+    out: &mut String,
+    results: &Results,
+    goal_results: &[GoalResult],
+) -> fmt::Result {
+    let mut rows: Vec<Vec<String>> = Vec::new();
+    for result in goal_results {
+        let goal = result.goal;
+        let is_fair = goal.kafka_row().is_none() || pair_of(results, goal).is_some();
+        let [own, other] = result.figures();
+        let ratio = result.ratio().filter(|_| is_fair);
+        let comparison =
+            ratio.map(|it| cells![format!("{}: {other}", goal.reference_name()), goals::ratio(it)]);
+        match (rows.last_mut().filter(|row| row[0] == goal.title), comparison) {
+            _ if own.is_empty() => {}
+            (Some(row), Some(comparison)) if row[1..] == [own.as_str()] => row.extend(comparison),
+            (Some(row), Some(comparison)) => {
+                // The take that is best for Kafka need not be the latest.
+                let own = if row[1] == own { "" } else { &own };
+                rows.push([cells!["", own], comparison].concat());
+            }
+            (Some(_), None) => {}
+            (None, comparison) => {
+                rows.push([cells![goal.title, own], comparison.unwrap_or_default()].concat())
+            }
+        }
+    }
+    let has_mark = rows.iter().flatten().any(|cell| cell.contains(HOSTS_MARK));
+    let mut table = Table::begin(out, cells!["Workload", "Corelog", "Compared with", "Ratio"]);
+    rows.into_iter().for_each(|row| table.push(row));
+    if has_mark { writeln!(out, "\n{HOSTS_NOTE}") } else { Ok(()) }
 }
 
-pub(super) fn put_comparisons(out: &mut String, goal_results: &[GoalResult], medium: Medium) -> fmt::Result {
-    let last = if medium == Medium::Page { cells!["Note"] } else { cells!["Goal", "Result"] };
+/// The table for the terminal.
+pub(super) fn put_goals(out: &mut String, goal_results: &[GoalResult]) -> fmt::Result {
     let mut table =
-        Table::begin(out, [cells!["Workload", "Corelog", "Compared with", "Ratio"], last].concat());
+        Table::begin(out, cells!["Workload", "Corelog", "Compared with", "Ratio", "Goal", "Result"]);
     let mut title = "";
     for result in goal_results {
         let (goal, [own, other]) = (result.goal, result.figures());
         let absence = result.mismatch.map_or("not measured".to_owned(), |why| format!("not compared: {why}"));
-        let verdict = match result.is_met().filter(|_| medium == Medium::Terminal) {
+        let verdict = match result.is_met() {
             Some(true) => "met",
             Some(false) if result.are_hosts()[0] => "**missed**, the host's",
             Some(false) => "**missed**",
@@ -118,20 +147,20 @@ pub(super) fn put_comparisons(out: &mut String, goal_results: &[GoalResult], med
         } else {
             verdict.to_owned()
         };
-        let last = if medium == Medium::Page {
-            cells![verdict.trim()]
-        } else {
-            cells![limit_of(goal), verdict.trim()]
-        };
         let is_repeated = std::mem::replace(&mut title, goal.title) == goal.title;
         let (title, own) = if is_repeated { ("", "") } else { (goal.title, own.as_str()) };
         let other = format!("{}{}{other}", goal.reference_name(), if other.is_empty() { "" } else { ": " });
-        table.push([cells![title, own, other, ratio_of(result)], last].concat());
+        table.push(cells![title, own, other, ratio_of(result), limit_of(goal), verdict.trim()]);
     }
     put_footnotes(out, goal_results)
 }
 
-pub(super) fn put_conditions(out: &mut String, results: &Results, rows: &[Row]) -> fmt::Result {
+pub(super) fn put_conditions(
+    out: &mut String,
+    results: &Results,
+    rows: &[Row],
+    medium: Medium,
+) -> fmt::Result {
     let word = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let machine = |row: &Value| {
         let machine = &row["environment"];
@@ -167,8 +196,10 @@ pub(super) fn put_conditions(out: &mut String, results: &Results, rows: &[Row]) 
             )?;
         }
     }
+    // A page has no figure of a Kafka that fell behind.
+    let is_listed = |side: &&str| medium == Medium::Terminal || *side == "corelog";
     for row in [Row::Steady, Row::Ext4, Row::Xfs, Row::Cold, Row::Replicated] {
-        for server in ["corelog", "kafka"] {
+        for server in ["corelog", "kafka"].into_iter().filter(is_listed) {
             if let Some(rate) =
                 results.median(row, &format!("{server}.requests_per_s")).filter(|rate| *rate < 990.0)
             {
@@ -181,7 +212,7 @@ pub(super) fn put_conditions(out: &mut String, results: &Results, rows: &[Row]) 
         }
     }
     for row in rows.iter().filter(|row| row.neighbour().is_some()) {
-        for side in ["corelog", "kafka", KAFKA_ZGC] {
+        for side in ["corelog", "kafka", KAFKA_ZGC].into_iter().filter(is_listed) {
             if let Some(held) =
                 results.median(row, &format!("{side}.held_percent")).filter(|held| *held < HELD_PERCENT_MIN)
             {
@@ -225,16 +256,15 @@ pub(crate) fn group(named: impl Iterator<Item = (String, String)>) -> Vec<(Vec<S
     groups
 }
 
-/// Corelog's and Kafka's figures for a table without footnotes, if their rows are complete and the pair is
-/// fair. A Kafka that was still compiling counts only if a warmed one was further behind Corelog in another
-/// take.
+/// Corelog's and Kafka's figures of a goal, if their rows are complete and the pair is fair.
 pub(crate) fn fair_pair(results: &Results, row: Row, quantity: &str) -> Option<Pair> {
-    let (goal, kafka_row) = KEYED_GOALS.into_iter().chain(GOALS).find_map(|goal| match goal.reference {
-        _ if (goal.row, goal.quantity) != (row, quantity) => None,
-        Reference::Kafka => Some((goal, row)),
-        Reference::KafkaIn(kafka_row) => Some((goal, kafka_row)),
-        Reference::Bare(_) | Reference::Own(..) => None,
-    })?;
+    let goals = KEYED_GOALS.into_iter().chain(GOALS);
+    goals.filter(|goal| (goal.row, goal.quantity) == (row, quantity)).find_map(|goal| pair_of(results, goal))
+}
+
+/// A Kafka that was still compiling counts only if a warmed one was further behind Corelog in another take.
+fn pair_of(results: &Results, goal: Goal) -> Option<Pair> {
+    let (row, kafka_row) = (goal.row, goal.kafka_row()?);
     // Only complete takes are kept beside the latest.
     let is_complete = [row, kafka_row].iter().all(|row| results.row(row)["state"] == "done");
     let mut takes = results.takes(goal).map(|take| goal.evaluate(&take));
@@ -243,6 +273,8 @@ pub(crate) fn fair_pair(results: &Results, row: Row, quantity: &str) -> Option<P
     let best = goal.evaluate(&take);
     // Throughput falls with the length of a round, as the page cache fills.
     let has_one_length = take.seconds(row) == take.seconds(kafka_row);
+    let kafka = Side { row: &kafka_row.name(), name: if best.is_of_zgc { KAFKA_ZGC } else { "kafka" } };
+    pairing::check_rounds(&take, goal.quantity, Side { row: &row.name(), name: "corelog" }, kafka).ok()?;
     Some(Pair {
         figures: best.pair().filter(|_| is_complete && has_warm_take && has_one_length)?,
         is_of_zgc: best.is_of_zgc,
@@ -252,13 +284,42 @@ pub(crate) fn fair_pair(results: &Results, row: Row, quantity: &str) -> Option<P
     })
 }
 
+/// The series of a row that a page shows: all but those of an unfair Kafka.
+pub(super) fn shown_series(take: &Results, row: Row) -> Vec<&str> {
+    let all = take.row(row)["series"].as_object().into_iter().flat_map(|series| series.keys());
+    let mut shown: Vec<&str> = all.map(String::as_str).collect();
+    for name in ["kafka", KAFKA_ZGC] {
+        let prefix = format!("{name}.");
+        let quantities: Vec<&str> = shown.iter().filter_map(|series| series.strip_prefix(&prefix)).collect();
+        let is_on_xfs = name == KAFKA_ZGC && take.row(row)[pairing::ZGC_IN_DATA_FOLDER] != true;
+        let own_row = match row {
+            Row::Steady if is_on_xfs => Row::Xfs,
+            Row::Saturated if is_on_xfs => Row::SaturatedXfs,
+            _ => row,
+        };
+        let sides @ [corelog, kafka] =
+            [Side { row: &own_row.name(), name: "corelog" }, Side { row: &row.name(), name }];
+        let is_fair = |quantity: &str| {
+            kafka.is_warm(take) != Some(false)
+                && pairing::check(take, quantity, corelog, kafka).is_ok()
+                && pairing::check_rounds(take, quantity, corelog, kafka).is_ok()
+        };
+        for (quantity, it) in quantities.iter().zip(pairing::shown(take, &quantities, sides, is_fair)) {
+            shown.retain(|series| it != Shown::Nothing || series.strip_prefix(&prefix) != Some(quantity));
+        }
+    }
+    shown
+}
+
 fn put_rounds(out: &mut String, results: &Results) -> fmt::Result {
     writeln!(
         out,
-        "# Headline figures\n\n[The method](../README.md#method). The table compares medians, of the take that is best for Kafka.\n"
+        "# Headline figures\n\n[The method](../README.md#method). The table compares medians, of the take that is best for Kafka. It has Kafka only in \
+         [fair pairs](../README.md#fair-pairs), in whose rounds its JIT compiler was idle.\n"
     )?;
     writeln!(out, "![How many times better than Kafka Corelog is in each workload](headline.svg)\n")?;
-    put_figures(out, results, Medium::Page)?;
+    put_comparisons(out, results, &evaluate_all(results))?;
+    put_conditions(out, results, &ROWS, Medium::Page)?;
     for row in ROWS {
         if results.row(row).is_null() {
             continue;
@@ -270,7 +331,7 @@ fn put_rounds(out: &mut String, results: &Results) -> fmt::Result {
         }
         for goal in GOALS.into_iter().filter(|goal| goal.row == row) {
             let result = goal.evaluate_as_published(results);
-            if let (Reference::KafkaIn(other), Some(_)) = (goal.reference, result.pair()) {
+            if let (Reference::KafkaIn(other), Some(_)) = (goal.reference, pair_of(results, goal)) {
                 let [own, kafka] = result.figures();
                 writeln!(
                     out,
@@ -286,7 +347,7 @@ fn put_rounds(out: &mut String, results: &Results) -> fmt::Result {
             let length = take.seconds(row).map(|seconds| format!(" of {} s", number(seconds)));
             let header = cells!["Server and quantity", format!("Rounds{}", length.unwrap_or_default())];
             let mut table = Table::begin(out, header);
-            for name in take.row(row)["series"].as_object().into_iter().flat_map(|series| series.keys()) {
+            for name in shown_series(take, row) {
                 let values: Vec<String> = take.values(row, name).into_iter().map(number).collect();
                 table.push(cells![quoted(name), values.join("; ")]);
             }
@@ -374,8 +435,7 @@ mod tests {
         });
         assert!(json["goals"].as_array().unwrap().contains(&missed), "{json}");
         assert_eq!(json["rows"], results().0["rows"]);
-        assert!(page.contains("| 500 MB/s | Kafka: 1,000 MB/s | 0.5 | (1 of 3 rounds) |"), "{page}");
-        assert!(page.contains("| Kafka |  | not compared: Kafka ran on another file system |"), "{page}");
+        assert!(page.contains("| 1,200 MB/s | bare: 1,250 MB/s | 0.96 |"), "{page}");
         assert!(["Goal", "missed", "| met", "≥", "≤"].iter().all(|word| !page.contains(word)), "{page}");
     }
 
@@ -384,9 +444,9 @@ mod tests {
         for [disturbed, calm] in [[KAFKA_ZGC, "kafka"], ["kafka", KAFKA_ZGC]] {
             for (own, tail, expected) in [(28.0, 3.0, 3.0), (1.0, 3.0, 3.0), (1.0, 50.0, 38.0)] {
                 let mut results = Results::default();
-                results.add(Row::Paced, "corelog.p99_ms", own);
-                results.add_round(Row::Paced, calm, &[("p99_ms", 38.0)]);
-                results.add_round(Row::Paced, disturbed, &[("p99_ms", tail), ("probe_p99_ms", tail / 2.0)]);
+                results.add_rounds(Row::Paced, "corelog", &[("p99_ms", own)]);
+                results.add_rounds(Row::Paced, calm, &[("p99_ms", 38.0)]);
+                results.add_rounds(Row::Paced, disturbed, &[("p99_ms", tail), ("probe_p99_ms", tail / 2.0)]);
                 results.row_mut(Row::Paced)["state"] = json!("done");
                 results.row_mut(Row::Paced)[ZGC_IN_DATA_FOLDER] = json!(true);
                 assert_eq!(pair(&results, Row::Paced, "p99_ms"), Some([own, expected]), "{disturbed}");
@@ -395,16 +455,53 @@ mod tests {
     }
 
     #[test]
-    fn plot_has_a_bar_for_each_ratio_also_where_kafka_is_ahead() {
-        let svg = text(|out| plot::put_svg(out, &against_kafka(&results())));
-        assert_eq!(svg.matches("height=\"16\"").count(), 3, "{svg}");
-        for expected in
-            [">200 §</text>", ">3 †</text>", ">0.5</text>", "<rect x=\"330.0\" y=\"115\" width=\"48.6\""]
-        {
-            assert!(svg.contains(expected), "{expected}\n\n{svg}");
+    fn page_and_plot_have_a_ratio_to_kafka_only_for_a_fair_pair() {
+        let mut results = Results::default();
+        for (row, quantity, [own, other], condition) in [
+            (Row::Large, "mb_per_s", [1200.0, 400.0], ("compiler_percent", 1.0)),
+            (Row::Cold, "read_mb_per_s", [500.0, 1000.0], ("server_percent", 95.0)),
+            (Row::Saturated, "mb_per_s", [122.0, 777.0 / 10.0], ("compiler_percent", 6.0)),
+            (Row::Steady, "p99_ms", [7.0, 777.0], ("machine_percent", 99.0)),
+            (Row::Batches, "neighbour_mb_per_s", [888.0, 777.0], ("held_percent", 49.0)),
+        ] {
+            results.add_rounds(row, "corelog", &[(quantity, own)]);
+            results.add_rounds(row, "kafka", &[(quantity, other), condition]);
+            results.row_mut(row)["state"] = json!("done");
         }
+        let page = text(|out| put_rounds(out, &results));
+        for expected in [
+            "| Kafka: 400 MB/s | 3 |",
+            "| Kafka: 1,000 MB/s | 0.5 |",
+            "| 122 MB/s | | |",
+            "| 7 ms | | |",
+            "| 888 MB/s | | |",
+        ] {
+            assert!(page.contains(expected), "{expected}\n\n{page}");
+        }
+        assert!(
+            ["777", "77.7", "49", "†", "‡", "not compared"].iter().all(|it| !page.contains(it)),
+            "{page}"
+        );
+        let svg = text(|out| plot::put_svg(out, &against_kafka(&results)));
+        assert_eq!(svg.matches("height=\"16\"").count(), 2, "{svg}");
+        assert!(svg.contains("bold\">3</text>") && svg.contains("bold\">0.5</text>"), "{svg}");
         let empty = text(|out| plot::put_svg(out, &against_kafka(&Results::default())));
         assert!(empty.ends_with("</svg>\n") && !empty.contains("NaN"), "{empty}");
+    }
+
+    #[test]
+    fn saved_pages_and_plot_match_their_results() {
+        let folder = crate::rig::repository().join("perf/results");
+        let keyed = Results::read(&folder.join("keyed.json")).unwrap();
+        let results = Results::read(&folder.join("headline.json")).unwrap().with_keyed(&keyed);
+        for (name, expected) in [
+            ("headline.md", text(|out| put_rounds(out, &results))),
+            ("headline.svg", text(|out| plot::put_svg(out, &against_kafka(&results)))),
+            ("keyed.md", super::super::keyed::report::render(&keyed, Medium::Page)),
+        ] {
+            let saved = fs::read_to_string(folder.join(name)).unwrap();
+            assert!(saved == expected, "{name} is outdated: run `cargo run -p perf -- headline --render`");
+        }
     }
 
     #[test]
@@ -412,7 +509,7 @@ mod tests {
         let mut results = Results::default();
         for (side, p99, rate) in [("corelog", 40.0, 600.0), ("kafka", 80.0, 200.0), (KAFKA_ZGC, 60.0, 150.0)]
         {
-            results.add_round(Row::Cold, side, &[("p99_ms", p99), ("read_mb_per_s", rate)]);
+            results.add_rounds(Row::Cold, side, &[("p99_ms", p99), ("read_mb_per_s", rate)]);
         }
         results.row_mut(Row::Cold)["state"] = json!("done");
         assert_eq!(pair(&results, Row::Cold, "p99_ms"), Some([40.0, 80.0]));
@@ -429,8 +526,8 @@ mod tests {
     fn latencies_behind_a_backlog_or_at_different_rates_reach_no_table() {
         let mut results = Results::default();
         for (side, ms, held, rate) in [("corelog", 0.2, 100.0, 4000.0), ("kafka", 1120.0, 35.0, 1700.0)] {
-            results.add_round(Row::Requests, side, &[("p50_ms", ms), ("held_percent", held)]);
-            results.add_round(Row::Saturated, side, &[("p999_ms", ms), ("requests_per_s", rate)]);
+            results.add_rounds(Row::Requests, side, &[("p50_ms", ms), ("held_percent", held)]);
+            results.add_rounds(Row::Saturated, side, &[("p999_ms", ms), ("requests_per_s", rate)]);
         }
         results.row_mut(Row::Requests)["state"] = json!("done");
         let pages = figures(&results);
@@ -446,8 +543,12 @@ mod tests {
     #[test]
     fn each_file_system_has_a_line_with_the_kafka_that_ran_on_it() {
         let mut results = results();
-        results.add(Row::Steady, "kafka-zgc.p99_ms", 36.0);
-        results.add(Row::Xfs, "corelog.p99_ms", 0.7);
+        results.add_rounds(Row::Steady, KAFKA_ZGC, &[("p99_ms", 36.0)]);
+        results.add_rounds(Row::Xfs, "corelog", &[("p99_ms", 0.7)]);
+        for row in [Row::Steady, Row::Xfs] {
+            results.row_mut(row)["seconds"] = json!(30.0);
+            results.row_mut(row)["state"] = json!("done");
+        }
         let text = figures(&results);
         assert!(text.contains("on XFS: p99 | 0.7 ms | Kafka: 36 ms with ZGC |"), "{text}");
         let page = super::text(|out| put_rounds(out, &results));
@@ -457,7 +558,9 @@ mod tests {
     #[test]
     fn table_without_footnotes_gets_no_figure_of_a_kafka_that_was_still_compiling() {
         assert_eq!(pair(&results(), Row::Large, "mb_per_s"), None);
-        assert_eq!(pair(&results(), Row::Cold, "read_mb_per_s"), Some([500.0, 1000.0]));
+        let mut warmed = results();
+        warmed.row_mut(Row::Large)["series"]["kafka.compiler_percent"] = json!([1.0]);
+        assert_eq!(pair(&warmed, Row::Large, "mb_per_s"), Some([1200.0, 400.0]));
     }
 
     #[test]
@@ -467,7 +570,7 @@ mod tests {
             for (row, side, state) in
                 [(Row::SaturatedXfs, "corelog", own), (Row::Saturated, KAFKA_ZGC, kafka)]
             {
-                results.add_round(row, side, &[("mb_per_s", 100.0)]);
+                results.add_rounds(row, side, &[("mb_per_s", 100.0)]);
                 results.row_mut(row)["state"] = json!(state);
             }
             let is_published = pair(&results, Row::SaturatedXfs, "mb_per_s").is_some();
@@ -479,8 +582,8 @@ mod tests {
     fn only_complete_keyed_rows_join_the_headline() {
         let mut keyed = Results::default();
         for (row, state) in [(Row::Keyed, "failed"), (Row::Busy, "done")] {
-            keyed.add(row, "corelog.p99_ms", 10.0);
-            keyed.add(row, "kafka.p99_ms", 500.0);
+            keyed.add_rounds(row, "corelog", &[("p99_ms", 10.0)]);
+            keyed.add_rounds(row, "kafka", &[("p99_ms", 500.0)]);
             keyed.row_mut(row)["state"] = json!(state);
         }
         let results = results().with_keyed(&keyed);

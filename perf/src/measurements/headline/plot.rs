@@ -4,6 +4,7 @@
 use std::fmt::{self, Write};
 
 use super::goals::GoalResult;
+use crate::rig::results::number;
 
 const WIDTH: usize = 900;
 const TOP: usize = 58;
@@ -16,7 +17,7 @@ const TICKS: [f64; 13] = [0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0,
 /// Results without a ratio are left out.
 pub(super) fn put_svg(out: &mut String, goal_results: &[GoalResult]) -> fmt::Result {
     let bars: Vec<_> = goal_results.iter().filter_map(|it| Some((it, it.times_better()?))).collect();
-    let values = bars.iter().map(|(_, (times, _))| *times);
+    let values = bars.iter().map(|(_, times)| *times);
     let (low, high) = values.fold((1.0_f64, 2.0_f64), |(low, high), value| (low.min(value), high.max(value)));
     let x = |value: f64| LEFT + AXIS_LENGTH * (value / low).ln() / (high / low).ln();
     let bottom = TOP + LINE_HEIGHT * bars.len();
@@ -24,9 +25,9 @@ pub(super) fn put_svg(out: &mut String, goal_results: &[GoalResult]) -> fmt::Res
     writeln!(
         out,
         r##"<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}" font-family="sans-serif" font-size="13" fill="#1f2328" role="img">
-<title>Corelog against a fully warmed Apache Kafka</title>
+<title>Corelog against a warmed Apache Kafka</title>
 <rect width="{WIDTH}" height="{height}" rx="6" fill="#fff"/>
-<text x="16" y="26" font-size="16" font-weight="bold">Times better than a fully warmed Apache Kafka</text>
+<text x="16" y="26" font-size="16" font-weight="bold">Times better than a warmed Apache Kafka</text>
 <text x="16" y="45" fill="#59636e">More throughput, or less latency or CPU. Logarithmic scale; Kafka is at 1.</text>"##
     )?;
     for tick in TICKS.into_iter().filter(|tick| (low..=high).contains(tick)) {
@@ -38,8 +39,9 @@ pub(super) fn put_svg(out: &mut String, goal_results: &[GoalResult]) -> fmt::Res
             bottom + 16
         )?;
     }
-    for (line, (result, (times, label))) in bars.iter().enumerate() {
+    for (line, (result, times)) in bars.iter().enumerate() {
         let y = TOP + LINE_HEIGHT * line + 5;
+        let label = number(*times);
         let (from, to) = (x(times.min(1.0)), x(times.max(1.0)));
         let colour = if *times < 1.0 { "#d1600f" } else { "#2f7ed8" };
         writeln!(
@@ -61,16 +63,6 @@ pub(super) fn put_svg(out: &mut String, goal_results: &[GoalResult]) -> fmt::Res
             y + 13
         )?;
     }
-    let is_any_cold = bars.iter().any(|(result, _)| result.is_kafka_cold);
-    let is_any_limited = bars.iter().any(|(result, _)| result.is_limited);
-    let limited = if is_any_limited { " ‡ Limited by the clients or the machine." } else { "" };
-    let is_any_hosts = bars.iter().any(|(result, _)| result.are_hosts().contains(&true));
-    let hosts = if is_any_hosts { " § A tail is the host's." } else { "" };
-    let cold = if is_any_cold { " † Kafka was still compiling, which favours Corelog." } else { "" };
-    writeln!(
-        out,
-        r##"<text x="16" y="{}" fill="#59636e">Below 1, Kafka is ahead.{cold}{limited}{hosts}</text>"##,
-        bottom + 40
-    )?;
+    writeln!(out, r##"<text x="16" y="{}" fill="#59636e">Below 1, Kafka is ahead.</text>"##, bottom + 40)?;
     writeln!(out, "</svg>")
 }

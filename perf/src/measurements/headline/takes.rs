@@ -45,7 +45,7 @@ impl Results {
 
     /// The one of [`Self::takes`] in which Corelog is least ahead in `goal`.
     pub(super) fn best_for_kafka(&self, goal: Goal) -> Self {
-        let lead = |take: &Self| goal.evaluate(take).times_better().map_or(f64::INFINITY, |(times, _)| times);
+        let lead = |take: &Self| goal.evaluate(take).times_better().unwrap_or(f64::INFINITY);
         self.takes(goal)
             .min_by(|one, other| lead(one).total_cmp(&lead(other)))
             .expect("there is a latest take")
@@ -67,8 +67,12 @@ mod tests {
             let earlier = results.clone();
             results.0["corelog"] = json!(binary);
             results.reset(Row::Saturated);
-            results.add(Row::Saturated, "corelog.mb_per_s", 240.0);
-            results.add_round(Row::Saturated, "kafka", &[("mb_per_s", rate), ("compiler_percent", compiler)]);
+            results.add_rounds(Row::Saturated, "corelog", &[("mb_per_s", 240.0)]);
+            results.add_rounds(
+                Row::Saturated,
+                "kafka",
+                &[("mb_per_s", rate), ("compiler_percent", compiler)],
+            );
             results.row_mut(Row::Saturated)["state"] = json!("done");
             assert!(results.conclude(Row::Saturated, "", &earlier));
         }
@@ -106,11 +110,11 @@ mod tests {
         let pair = |compiler: Option<f64>| {
             let mut results = measure(&[("a", 60.0, 1.0)]);
             results.reset(Row::SaturatedXfs);
-            results.add(Row::SaturatedXfs, "corelog.mb_per_s", 220.0);
+            results.add_rounds(Row::SaturatedXfs, "corelog", &[("mb_per_s", 220.0)]);
             results.row_mut(Row::SaturatedXfs)["state"] = json!("done");
             if let Some(compiler) = compiler {
                 let figures = [("mb_per_s", 80.0), ("compiler_percent", compiler)];
-                results.add_round(Row::Saturated, KAFKA_ZGC, &figures);
+                results.add_rounds(Row::Saturated, KAFKA_ZGC, &figures);
             }
             plain_pair(&results, Row::SaturatedXfs, "mb_per_s")
         };
@@ -125,7 +129,7 @@ mod tests {
             for (row, side, rate) in [(Row::SaturatedXfs, "corelog", own), (Row::Saturated, KAFKA_ZGC, kafka)]
             {
                 results.reset(row);
-                results.add_round(row, side, &[("mb_per_s", rate)]);
+                results.add_rounds(row, side, &[("mb_per_s", rate)]);
                 results.row_mut(row)["state"] = json!("done");
                 assert!(results.conclude(row, "", &earlier));
             }
@@ -136,8 +140,8 @@ mod tests {
     #[test]
     fn rounds_of_different_lengths_make_no_pair_and_no_takes_of_one_row() {
         let mut results = measure(&[("a", 60.0, 1.0)]);
-        results.add_round(Row::Saturated, KAFKA_ZGC, &[("mb_per_s", 80.0)]);
-        results.add_round(Row::SaturatedXfs, "corelog", &[("mb_per_s", 220.0)]);
+        results.add_rounds(Row::Saturated, KAFKA_ZGC, &[("mb_per_s", 80.0)]);
+        results.add_rounds(Row::SaturatedXfs, "corelog", &[("mb_per_s", 220.0)]);
         results.row_mut(Row::SaturatedXfs)["state"] = json!("done");
         assert_eq!(plain_pair(&results, Row::SaturatedXfs, "mb_per_s"), Some([220.0, 80.0]));
         let earlier = results.clone();

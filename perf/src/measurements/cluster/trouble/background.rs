@@ -73,6 +73,8 @@ struct Rig<'a> {
     cluster: &'a Cluster,
 }
 
+const WORKS: [Work; 6] =
+    [Work::Bursts, Work::Readers, Work::Follower, Work::Rebuild, Work::Reassign, Work::Compaction];
 const FILE_SYSTEMS: [FileSystem; 2] = [FileSystem::Ext4, FileSystem::Xfs];
 /// Small produces a second.
 const RATE: f64 = 500.0;
@@ -92,9 +94,7 @@ const BURST_INTERVAL: Duration = Duration::from_secs(4);
 
 #[must_use]
 pub fn rows() -> Vec<Row> {
-    use Work::*;
-    let on = |it| [Bursts, Readers, Follower, Rebuild, Reassign, Compaction].map(|work| Row(work, it));
-    FILE_SYSTEMS.map(on).concat()
+    FILE_SYSTEMS.map(|it| WORKS.map(|work| Row(work, it))).concat()
 }
 
 impl Row {
@@ -105,6 +105,25 @@ impl Row {
 }
 
 impl Work {
+    fn legend(self, is_synced: bool) -> String {
+        let synced = if is_synced { ", which have `flush.messages=1`," } else { "" };
+        let leads = format!("the node leads the small producer's partitions{synced} and");
+        let work = match self {
+            Self::Bursts => "bursts of twice the bandwidth, for one second in four".to_owned(),
+            Self::Readers => format!(
+                "{PARTITIONS_COUNT} readers fetch from the disk, while a second producer takes a sixth of the bandwidth"
+            ),
+            Self::Follower => format!(
+                "a second producer takes a quarter of the bandwidth. The node follows both producers' partitions and gets \
+                 another replica, and the kernel allows {DIRTY_MIB} MiB of dirty pages"
+            ),
+            Self::Rebuild => format!("{leads} gets a replica"),
+            Self::Reassign => format!("{leads} swaps a partition with the other node"),
+            Self::Compaction => format!("{leads} compacts a partition"),
+        };
+        format!("- `{}`: {work}", Row(self, FileSystem::Ext4).name())
+    }
+
     /// The goal of a row whose produces are never synced. The others are judged by their quiet latency.
     fn p99_ms_max(self) -> Option<f64> {
         match self {
@@ -125,26 +144,26 @@ impl Work {
 }
 
 pub fn measure(run: &Run) -> io::Result<Report> {
+    let works = WORKS.into_iter().filter(|work| run.rows.iter().any(|row| row.0 == *work));
+    let legend: Vec<_> = works.map(|work| work.legend(run.is_synced)).collect();
     let method = format!(
         "Two nodes share the CPUs. The first has its log dir on a simulated cloud volume with {} MB/s, {OPERATIONS_PER_SECOND} \
          operations a second and a latency of {LATENCY:?}. It has ext4, or XFS in the rows *-xfs*, with default mount options. A \
          producer sends {RATE} small records a second with `acks=all` over two connections. Like a Java producer with \
          `linger.ms=0`, it batches the records that wait behind five requests. After {} quiet seconds, work of {} MiB begins, and the \
          flusher runs {FLUSH_DELAY:?} later.\n\n\
-         *bursts* are of twice the bandwidth, for one second in four. {PARTITIONS_COUNT} *readers* fetch from the disk, while a \
-         second producer takes a sixth of the bandwidth. In *follower* that producer takes a quarter; the node follows both \
-         producers' partitions and gets another replica, and the kernel allows {DIRTY_MIB} MiB of dirty pages. In the other rows \
-         the node leads the small producer's partitions{}, and gets a replica (*rebuild*), swaps a partition with the other node \
-         (*reassign*), or compacts one. `took_s` of a copy ends when its files are synced. `queue_kib` is the median of the \
-         volume's queue while it is busy.",
+         {}\n\n\
+         `took_s` of a copy ends when its files are synced. `queue_kib` is the median of the volume's queue while it is busy.",
         run.mb_per_second,
         run.quiet_seconds,
         run.mib,
-        if run.is_synced { ", which have `flush.messages=1`" } else { "" },
+        legend.join("\n"),
     );
     let mut report =
         run.setup.begin("background", "Background work on a disk that is the bottleneck", &method)?;
     report.baseline = Some(run.baseline);
+    report.kafka_method =
+        "It has its default of one replica fetcher. Neither broker has a throttle.".to_owned();
     signals::watch();
     for file_system in FILE_SYSTEMS {
         let rows = Vec::from_iter(run.rows.iter().copied().filter(|row| row.1 == file_system));

@@ -7,8 +7,6 @@ use serde_json::Value;
 use super::results::{Results, duration};
 use super::round::PLOT_LEAD_SECONDS;
 use super::timeline::STEP_SECONDS;
-use super::{EVENTS, Event};
-use crate::rig::servers::Server;
 
 const WIDTH: usize = 820;
 const TOP: usize = 62;
@@ -18,41 +16,33 @@ const AXES_WIDTH: f64 = 330.0;
 const AXES_HEIGHT: f64 = 104.0;
 const MS_MIN: f64 = 0.3;
 const MS_MAX: f64 = 40_000.0;
-const KAFKA_COLOUR: &str = "#d1600f";
-const CORELOG_COLOUR: &str = "#2f7ed8";
+const COLOUR: &str = "#2f7ed8";
 
-/// Events without results, or without a fair baseline, are left out.
 pub(super) fn put_svg(out: &mut String, results: &Results) -> fmt::Result {
-    let rounds_of = |event: Event| {
-        let servers = [(Server::Kafka, KAFKA_COLOUR), (Server::Corelog, CORELOG_COLOUR)];
-        let worst = |(server, colour)| Some((results.side(event, server)?.worst_round()?, colour));
-        let rounds: Vec<_> = servers.into_iter().filter_map(worst).collect();
-        (!rounds.is_empty() && results.has_fair_baseline(event)).then_some((event, rounds))
-    };
-    let panels: Vec<_> = EVENTS.into_iter().filter_map(rounds_of).collect();
+    let panels: Vec<_> =
+        results.published().filter_map(|(event, side)| Some((event, side.worst_round()?))).collect();
     let height = TOP + PANEL_HEIGHT * panels.len().div_ceil(2);
     writeln!(
         out,
         r##"<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}" font-family="sans-serif" font-size="11" fill="#59636e" role="img">
 <title>Produce latency over time</title>
 <rect width="{WIDTH}" height="{height}" rx="6" fill="#fff"/>
-<text x="16" y="26" font-size="16" font-weight="bold" fill="#1f2328">Produce latency of <tspan fill="{CORELOG_COLOUR}">Corelog</tspan> and <tspan fill="{KAFKA_COLOUR}">Apache Kafka</tspan></text>
+<text x="16" y="26" font-size="16" font-weight="bold" fill="#1f2328">Produce latency of Corelog</text>
 <text x="16" y="45" font-size="13">The longest write due in each 100 ms, on a logarithmic scale. The bars show how long the event lasted.</text>"##
     )?;
-    for (index, (event, rounds)) in panels.iter().enumerate() {
+    for (index, (event, round)) in panels.iter().enumerate() {
         let (left, top) = (62 + index % 2 * (WIDTH / 2 - 6), TOP + 24 + index / 2 * PANEL_HEIGHT);
         writeln!(out, r#"<g transform="translate({left} {top})">"#)?;
         let title = results.title(*event);
         writeln!(out, r##"<text y="-6" font-size="12" font-weight="bold" fill="#1f2328">{title}</text>"##)?;
-        put_panel(out, rounds)?;
+        put_panel(out, round)?;
         writeln!(out, "</g>")?;
     }
     writeln!(out, "</svg>")
 }
 
-fn put_panel(out: &mut String, rounds: &[(&Value, &str)]) -> fmt::Result {
-    let steps_count = rounds.iter().map(|(round, _)| series(round).count()).fold(1, usize::max);
-    let span = steps_count as f64 * STEP_SECONDS;
+fn put_panel(out: &mut String, round: &Value) -> fmt::Result {
+    let span = series(round).count().max(1) as f64 * STEP_SECONDS;
     let x = |seconds: f64| AXES_WIDTH * (seconds + PLOT_LEAD_SECONDS) / span;
     let y = |ms: f64| AXES_HEIGHT * (MS_MAX / ms.clamp(MS_MIN, MS_MAX)).ln() / (MS_MAX / MS_MIN).ln();
     for ms in [1.0, 10.0, 100.0, 1000.0, 10_000.0] {
@@ -65,19 +55,16 @@ fn put_panel(out: &mut String, rounds: &[(&Value, &str)]) -> fmt::Result {
         writeln!(out, r##"<path d="M{x:.1} 0V{AXES_HEIGHT}" stroke="#e1e4e8"/>"##)?;
         writeln!(out, r#"<text x="{x:.1}" y="{y}" text-anchor="middle">{seconds} s</text>"#)?;
     }
-    for (bar, (round, colour)) in [AXES_HEIGHT + 2.0, AXES_HEIGHT + 7.0].into_iter().zip(rounds) {
-        let (begin, end) = (x(0.0), x(round["seconds"].as_f64().unwrap_or_default()));
-        writeln!(
-            out,
-            r#"<path d="M{begin:.1} {bar}H{end:.1}" stroke="{colour}" stroke-width="3" opacity=".5"/>"#
-        )?;
-        write!(out, r#"<polyline fill="none" stroke="{colour}" stroke-linejoin="round" points=""#)?;
-        for (step, ms) in series(round).enumerate() {
-            write!(out, "{:.1},{:.1} ", x((step as f64 + 0.5) * STEP_SECONDS - PLOT_LEAD_SECONDS), y(ms))?;
-        }
-        writeln!(out, r#""/>"#)?;
+    let (begin, end, bar) = (x(0.0), x(round["seconds"].as_f64().unwrap_or_default()), AXES_HEIGHT + 4.0);
+    writeln!(
+        out,
+        r#"<path d="M{begin:.1} {bar}H{end:.1}" stroke="{COLOUR}" stroke-width="3" opacity=".5"/>"#
+    )?;
+    write!(out, r#"<polyline fill="none" stroke="{COLOUR}" stroke-linejoin="round" points=""#)?;
+    for (step, ms) in series(round).enumerate() {
+        write!(out, "{:.1},{:.1} ", x((step as f64 + 0.5) * STEP_SECONDS - PLOT_LEAD_SECONDS), y(ms))?;
     }
-    Ok(())
+    writeln!(out, r#""/>"#)
 }
 
 fn series(round: &Value) -> impl Iterator<Item = f64> {

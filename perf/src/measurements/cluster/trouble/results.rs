@@ -51,18 +51,17 @@ impl Results {
         fs::write(folder.join("trouble.svg"), text(|out| plot::put_svg(out, self)))
     }
 
-    /// The table for users: without the goals, the machine and the builds.
+    /// The table for users: without the goals, the machine and the builds. No event is a fair pair: Kafka has
+    /// little CPU to spare at this load, keeps its default timeouts, and restarts with cold JVMs.
     pub(crate) fn manual(&self) -> String {
         let mut out = String::new();
-        let mut table = Table::begin(&mut out, cells!["Event", "Figure", "Corelog", "Kafka"]);
-        for event in EVENTS.into_iter().filter(|event| self.has_fair_baseline(*event)) {
-            table.push(self.cells(event, Side::with_mark));
+        let mut table = Table::begin(&mut out, cells!["Event", "Figure", "Corelog"]);
+        for (event, side) in self.published() {
+            let (label, names, _) = columns(event);
+            table.push(cells![self.title(event), label, side.cell(names, Side::with_mark)]);
         }
-        let sides = || self.0.values().map(Side);
-        let rounds = sides().map(|side| side.rounds().count()).min().unwrap_or(0);
-        let is_cold = sides().any(|side| side.0["baseline"]["warm_ups"][0]["hit_cap"] == true);
-        let cold = if is_cold { " Kafka was not fully warmed, which favours Corelog." } else { "" };
-        format!("{out}\nRounds per event: {rounds}.{cold}\n")
+        let rounds = self.published().map(|(_, side)| side.rounds().count()).min().unwrap_or(0);
+        format!("{out}\nRounds per event: {rounds}.\n")
     }
 
     /// Corelog's sides, each of which describes its machine and its binary.
@@ -70,25 +69,14 @@ impl Results {
         EVENTS.into_iter().filter_map(|event| Some(self.side(event, Server::Corelog)?.0))
     }
 
-    /// Whether the manual may show an event: Kafka held the rate, the host explains none of its figures, and
-    /// no stall fell into a quiet period that a figure refers to.
-    pub(super) fn has_fair_baseline(&self, event: Event) -> bool {
-        let names = columns(event).1;
-        let sides @ [_, kafka] = [Server::Corelog, Server::Kafka].map(|server| self.side(event, server));
-        let is_void = |kafka: Side<'_>| {
-            kafka.marks().contains(&"overloaded") || names.iter().any(|name| kafka.is_hosts(name))
-        };
-        let refers_to_quiet = names.iter().any(|name| matches!(*name, "quiet_p99_ms" | "settled_ms"));
-        let is_disturbed =
-            refers_to_quiet && sides.into_iter().flatten().any(Side::was_disturbed_while_quiet);
-        !is_disturbed && !kafka.is_some_and(is_void)
-    }
-
-    /// The event, the label of its figures, and Corelog's and Kafka's figures.
-    fn cells<'a>(&'a self, event: Event, show: fn(Side<'a>, &str) -> String) -> Vec<String> {
-        let (label, names, _) = columns(event);
-        let cell = |server| self.side(event, server).map_or(String::new(), |side| side.cell(names, show));
-        cells![self.title(event), label, cell(Server::Corelog), cell(Server::Kafka)]
+    /// Corelog's side of each event, unless a stall fell into a quiet period that its figures refer to.
+    pub(super) fn published(&self) -> impl Iterator<Item = (Event, Side<'_>)> {
+        EVENTS.into_iter().filter_map(|event| {
+            let side = self.side(event, Server::Corelog)?;
+            let refers_to_quiet =
+                columns(event).1.iter().any(|name| matches!(*name, "quiet_p99_ms" | "settled_ms"));
+            (!refers_to_quiet || !side.was_disturbed_while_quiet()).then_some((event, side))
+        })
     }
 
     /// The table with the goals, for the terminal.
@@ -105,7 +93,10 @@ impl Results {
                 Some(Some(true)) => "met",
                 Some(Some(false)) => "**missed**",
             };
-            table.push([self.cells(event, Side::with_probe), cells![columns(event).2, result]].concat());
+            let (label, names, goal) = columns(event);
+            let [own, other] =
+                sides.map(|side| side.map_or(String::new(), |it| it.cell(names, Side::with_probe)));
+            table.push(cells![self.title(event), label, own, other, goal, result]);
             notes.extend(sides.into_iter().flatten().map(Side::note));
         }
         if out.contains(HOSTS_MARK) {
@@ -341,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn manual_and_plot_leave_out_an_event_whose_baseline_was_disturbed() {
+    fn manual_and_plot_leave_out_kafka_and_an_event_whose_baseline_was_disturbed() {
         let quiet = |p99: f64| json!({ "quiet_p50_ms": 0.5, "quiet_p99_ms": p99, "longest_ms": 900 });
         for (event, server, round, is_shown) in [
             (Event::Reassign, Server::Corelog, quiet(1.0), true),
@@ -352,10 +343,9 @@ mod tests {
                 json!({ "quiet_p50_ms": 1, "quiet_p99_ms": 4, "p99_ms": 1.5 }),
                 false,
             ),
-            (Event::Stutter, Server::Kafka, quiet(31.0), false),
+            (Event::Stutter, Server::Corelog, quiet(31.0), false),
             (Event::Follower, Server::Corelog, quiet(53.0), true),
-            (Event::Roll, Server::Kafka, json!({ "p999_ms": 900, "overloaded": true }), false),
-            (Event::Roll, Server::Kafka, json!({ "p999_ms": 30, "probe_p999_ms": 20 }), false),
+            (Event::Roll, Server::Kafka, json!({ "p999_ms": 900 }), false),
         ] {
             let mut results = Results::default();
             results.set(event, server, json!({ "rounds": [round] }));

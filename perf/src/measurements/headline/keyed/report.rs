@@ -7,7 +7,7 @@ use std::{fs, io};
 use super::ROWS;
 use crate::measurements::headline::goals::{GoalResult, KEYED_GOALS};
 use crate::measurements::headline::{Row, pages};
-use crate::rig::pairing::BACKLOG_MS;
+use crate::rig::pairing::{BACKLOG_MS, FOREIGN_PERCENT_MAX};
 use crate::rig::pauses;
 use crate::rig::report::{HELD_PERCENT_MIN, Medium};
 use crate::rig::results::{Results, number};
@@ -16,7 +16,6 @@ use crate::rig::table::{Table, cells, text};
 
 const SIDES: [&str; 7] = ["corelog", "corelog.few", "baseline", "baseline.few", "kafka", KAFKA_ZGC, "bare"];
 const SATURATED_PERCENT: f64 = 90.0;
-const FOREIGN_PERCENT_MAX: f64 = 10.0;
 
 /// Writes the JSON `file` with the goals, and the page beside it.
 pub fn save(results: &Results, file: &Path) -> io::Result<()> {
@@ -36,10 +35,19 @@ fn evaluate_all(results: &Results) -> Vec<GoalResult> {
     goals.map(|goal| goal.evaluate_as_published(results)).collect()
 }
 
-fn render(results: &Results, medium: Medium) -> String {
+pub(crate) fn render(results: &Results, medium: Medium) -> String {
     text(|out| {
         writeln!(out, "# Keyed records through real clients\n")?;
-        pages::put_comparisons(out, &evaluate_all(results), medium)?;
+        match medium {
+            Medium::Terminal => pages::put_goals(out, &evaluate_all(results))?,
+            Medium::Page => {
+                pages::put_comparisons(out, results, &evaluate_all(results))?;
+                writeln!(
+                    out,
+                    "\nKafka is shown only in [fair pairs](../README.md#fair-pairs). A machine whose CPUs are all busy caps a CPU figure."
+                )?;
+            }
+        }
         writeln!(
             out,
             "\nThat table has the take that is best for Kafka. Below are the medians of each take. `few` is the side with 1 shard or 12 partitions.\n"
@@ -58,9 +66,11 @@ fn render(results: &Results, medium: Medium) -> String {
         let takes = ROWS.map(|row| (row, results.takes_of(row)));
         let takes = takes.iter().flat_map(|(row, takes)| takes.iter().enumerate().map(|take| (*row, take)));
         for ((row, (index, results)), side) in takes.flat_map(|take| SIDES.map(|side| (take, side))) {
+            let shown = pages::shown_series(results, row);
             let figures = ["cpu_percent", "p50_ms", "p99_ms", "syscalls_per_s"].map(|quantity| {
                 let series = format!("{side}.{quantity}");
-                let value = results.median(row, &series)?;
+                let is_shown = medium == Medium::Terminal || shown.contains(&series.as_str());
+                let value = results.median(row, &series).filter(|_| is_shown)?;
                 let before = series
                     .strip_prefix("corelog")
                     .and_then(|it| results.median(row, &format!("baseline{it}")));
@@ -85,7 +95,7 @@ fn render(results: &Results, medium: Medium) -> String {
                 ]);
             }
         }
-        pages::put_conditions(out, results, &ROWS)
+        pages::put_conditions(out, results, &ROWS, medium)
     })
 }
 
