@@ -309,7 +309,6 @@ fn setup(parts: &Parts, disk: Arc<dyn Disk>) -> Setup {
     setup.send_buffer = buffer("socket.send.buffer.bytes");
     setup.receive_buffer = buffer("socket.receive.buffer.bytes");
     setup.backlog = listeners::backlog(&parts.config);
-    setup.backlog_until_ready = fixed.socket_listen_backlog_size;
     // One request, or those of slow clients, may exceed the memory budget. A request's maximum size is
     // therefore subtracted from `queued.max.request.bytes`, but between a quarter and half of that limit.
     let allowed = fixed.queued_request_bytes_max();

@@ -188,7 +188,7 @@ where
     let controls = Arc::new(Controls {
         bell: bell()?,
         is_ready: AtomicBool::new(false),
-        is_stopping: AtomicBool::new(false),
+        is_listening: AtomicBool::new(false),
         is_stopped: AtomicBool::new(false),
         configured: Mutex::new(None),
         listeners: Mutex::new(Vec::new()),
@@ -470,12 +470,15 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
         self.ended.end(core);
     }
 
-    /// Returns a callback that forwards notices, lets the listeners accept at the first `Ready`, and passes
-    /// config changes to the acceptor.
+    /// Returns a callback that forwards notices, and passes those that concern it to the acceptor.
     fn notify(&self) -> Notify {
         let (outer, controls) = (self.plan.setup.notify.clone(), self.controls.clone());
         Arc::new(move |core, notice| {
             match &notice {
+                Notice::Listening(on) => {
+                    controls.is_listening.store(*on, Ordering::Release);
+                    controls.bell.raise();
+                }
                 Notice::Ready => {
                     controls.is_ready.store(true, Ordering::Release);
                     controls.bell.raise();

@@ -1,9 +1,8 @@
 //! Starts and stops the cores of a node.
 //!
 //! Startup chooses the backend, opens the listeners, starts one thread per core, and accepts once every core
-//! runs. Shutdown stops accepting clients, notifies every state machine, and waits until each core has
-//! stopped, flushed its connections and completed its operations. Only then are the rings closed, all
-//! together.
+//! runs. Shutdown notifies every state machine, and waits until each core has stopped, flushed its
+//! connections and completed its operations. Only then are the rings closed, all together.
 //!
 //! The caller supplies the state machines.
 
@@ -81,8 +80,6 @@ pub struct StillRunning(pub Vec<CoreId>);
 impl Stopper {
     /// Starts the controlled shutdown. A second call forces an immediate shutdown.
     pub fn request(&self) {
-        self.controls.is_stopping.store(true, Ordering::Release);
-        self.controls.bell.raise();
         let is_second = self.is_requested.swap(true, Ordering::AcqRel);
         for inbox in &self.inboxes {
             inbox.put(if is_second { Command::Force } else { Command::Stop });

@@ -17,6 +17,8 @@ pub enum Notice {
     Log(Box<LogLine>),
     /// Sets the log level. It never becomes less verbose than at startup.
     LogLevel(Level),
+    /// Whether the broker's listeners take connections. The acceptor is notified too.
+    Listening(bool),
     /// The broker is registered, unfenced and caught up.
     Ready,
     /// The broker's config has changed. The acceptor is notified too.
@@ -46,8 +48,7 @@ pub struct ListenerSetup {
     pub port: u16,
     /// Whether connections go to the quorum's core.
     pub for_controller: bool,
-    /// Whether the listener accepts only after a core has reported `Ready`. Until then clients wait in the
-    /// backlog.
+    /// Whether the listener follows `Listening`, and accepts only after a core has reported `Ready`.
     pub when_ready: bool,
 }
 

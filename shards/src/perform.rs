@@ -152,6 +152,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 clients.extend(handover.iter().flat_map(|handover| host.load.sockets.shut_down(handover)));
                 clients.into_iter().for_each(|client| self.sockets.close_log.warn(client, STUCK_SHARD));
             }
+            Effect::SetListening(on) => self.emit_notice(Notice::Listening(on)),
             Effect::Ready => self.emit_notice(Notice::Ready),
             Effect::Stopped => {
                 self.stopped = true;

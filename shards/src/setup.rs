@@ -110,9 +110,6 @@ pub struct Setup {
     pub receive_buffer: Option<i32>,
     /// `socket.listen.backlog.size`.
     pub backlog: i32,
-    /// A client in the queue of a node that is still starting waits for its request's timeout, and not for
-    /// the shorter one of a connection attempt.
-    pub backlog_until_ready: i32,
     /// `queued.max.request.bytes`, minus an allowance for the one frame that may exceed the budget; `None`
     /// selects Corelog's default.
     pub queued_request_bytes_max: Option<u64>,
@@ -189,7 +186,6 @@ impl Setup {
             send_buffer: Some(100 << 10),
             receive_buffer: Some(100 << 10),
             backlog: 50,
-            backlog_until_ready: 50,
             queued_request_bytes_max: None,
             pinned: Vec::new(),
             others: Vec::new(),

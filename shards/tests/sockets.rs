@@ -341,6 +341,18 @@ fn controller_connections_go_to_the_quorum_and_clients_wait_until_the_node_is_re
         });
         let mut controller = Client::to(node.running.addresses()[1]);
         assert_eq!(controller.call(b'W', b""), 2u16.to_be_bytes());
+        let takes_connections = || std::net::TcpStream::connect(node.address()).is_ok();
+        let mut set_listening = |on: bool| {
+            assert_eq!(controller.call(b'O', if on { b"on" } else { b"off" }), b"set");
+            let began = Instant::now();
+            while takes_connections() != on {
+                assert!(began.elapsed() < Duration::from_secs(30), "listening: {on}");
+                std::thread::sleep(Duration::from_millis(1));
+            }
+        };
+        assert!(!takes_connections());
+        assert!(std::net::TcpListener::bind(node.address()).is_err(), "the node holds its port");
+        [true, false, true].into_iter().for_each(&mut set_listening);
         let mut client = node.connect();
         client.send(b'E', b"early");
         assert!(client.receives_nothing_for(Duration::from_millis(100)), "not ready");

@@ -168,7 +168,7 @@ fn on_notice(events: &Sender<NodeEvent>, core: u16, notice: Notice) {
         // The receiver is gone if the node is already shutting down.
         Notice::Ready => drop(events.send(NodeEvent::Ready)),
         // The acceptor has already been notified.
-        Notice::Configured(_) => {}
+        Notice::Configured(_) | Notice::Listening(_) => {}
         Notice::Fatal(why) => drop(events.send(NodeEvent::Fatal(why))),
         Notice::Stopped => log::debug("a core has stopped", &[("core", &core)]),
     }

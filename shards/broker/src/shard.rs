@@ -369,11 +369,13 @@ impl Machine for Shard {
             Event::Accepted { conn, listener, address } => {
                 self.requests.connections().accept(now, &self.node, (conn, listener, address), effects);
                 self.requests.connections().share_usage(conn, effects);
+                self.requests.connections().maybe_close_for_shutdown(conn, effects);
             }
             Event::Certified { conn, user } => self.requests.connections().certify(conn, &user),
             Event::Moved { conn, moved } => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.on_moved(&mut turn, conn, *moved);
+                self.requests.connections().maybe_close_for_shutdown(conn, effects);
             }
             Event::Load { busy_percent } => {
                 let (requests, mut turn) = self.requests(now, effects);

@@ -35,7 +35,7 @@ use crate::net::names::{self, Names};
 use crate::net::rates::AddressRates;
 use crate::net::sockets::Releases;
 use crate::net::stores::{SecuredListener, Stores};
-use crate::notice::{Configured, ListenerSetup, Notify};
+use crate::notice::{Configured, ListenerSetup, Notice, Notify};
 use crate::setup::StartError;
 use crate::sys;
 
@@ -45,8 +45,8 @@ pub struct Controls {
     pub bell: Arc<Bell>,
     /// The node is ready for clients.
     pub is_ready: AtomicBool,
-    /// Only controller listeners still accept, since the quorum needs this node until it has handed over.
-    pub is_stopping: AtomicBool,
+    /// The broker's listeners take connections. Controller listeners always do.
+    pub is_listening: AtomicBool,
     /// The acceptor must exit.
     pub is_stopped: AtomicBool,
     /// The next broker config to apply.
@@ -186,10 +186,7 @@ impl Acceptor {
                     names.take(|name| self.listeners.has(name))
             {
                 if let Some(listeners) = listeners {
-                    // Shutdown closes the client listeners, and they must stay closed.
-                    if !self.controls.is_stopping.load(Ordering::Acquire) {
-                        self.reconcile_listeners(&listeners);
-                    }
+                    self.reconcile_listeners(&listeners);
                     limits.listeners = self.limits_by_id(&listeners, &limits.listeners);
                 }
                 self.rates.set_limits(&limits.addresses, limits::resolved);
@@ -197,15 +194,13 @@ impl Acceptor {
                 self.quotas.set_limits(limits, limits::resolved);
                 self.evict_surplus();
             }
-            if self.controls.is_stopping.load(Ordering::Acquire) {
-                self.listeners.close_for_clients();
+            let is_listening = self.controls.is_listening.load(Ordering::Acquire);
+            if let Err(error) = self.listeners.set_listening(is_listening) {
+                return (self.notify)(CoreId(0), Notice::Fatal(error.to_string().into()));
             }
-            if !is_ready && is_node_ready && !are_stores_busy && !names.is_busy() {
-                is_ready = true;
-                self.listeners.on_ready();
-            }
+            is_ready |= is_node_ready && !are_stores_busy && !names.is_busy();
             let now = clock::mono();
-            let (open, next, is_full) = self.gates(now, paused_until, is_ready);
+            let (open, next, is_full) = self.gates(now, paused_until, is_ready && is_listening);
             let next = next.min(self.rates.close_due(now));
             if is_full && !is_any_full {
                 // A connection may have closed before wake-ups were enabled, so check once more.

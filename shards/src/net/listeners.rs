@@ -4,6 +4,9 @@
 //! As in Kafka, a listener is identified by its name: if only its address changes, it keeps the old address
 //! until a restart. An id is reused for another name only when it has no connections left.
 //!
+//! A broker's listener holds its port from the start, but refuses connections unless the broker serves.
+//! A client then tries its next broker at once, whereas in the listen queue it would wait for a timeout.
+//!
 //! `connection_quotas.rs` decides which connections are admitted.
 
 use std::io;
@@ -26,7 +29,7 @@ pub struct Listening {
     pub socket: Option<OwnedFd>,
     /// Whether its connections go to the quorum's core.
     pub for_controller: bool,
-    /// Whether it accepts only once the node is ready.
+    /// See [`ListenerSetup::when_ready`].
     pub when_ready: bool,
 }
 
@@ -37,6 +40,8 @@ pub struct Sockets {
     pub backlog: i32,
     /// `socket.receive.buffer.bytes`; `None` leaves it to the kernel.
     pub receive_buffer: Option<i32>,
+    /// Whether the listeners with `when_ready` listen.
+    pub is_listening: bool,
 }
 
 /// The listeners of a node, by id.
@@ -48,14 +53,14 @@ pub struct Listeners {
 impl Listeners {
     /// Opens the initial listeners, and returns their bound addresses.
     pub fn open(setup: &Setup) -> Result<(Self, Vec<SocketAddr>), StartError> {
-        let sockets = Sockets { backlog: setup.backlog, receive_buffer: setup.receive_buffer };
+        let sockets =
+            Sockets { backlog: setup.backlog, receive_buffer: setup.receive_buffer, is_listening: false };
         // An IPv6 listener may share its port with one on 0.0.0.0 (KIP-797), so it binds first.
         let mut order: Vec<(usize, &ListenerSetup)> = setup.listeners.iter().enumerate().collect();
         order.sort_by_key(|(_, listener)| listener.host == "0.0.0.0");
         let mut opened = Vec::new();
         for (number, listener) in order {
-            let backlog = if listener.when_ready { setup.backlog_until_ready } else { setup.backlog };
-            let socket = Sockets { backlog, ..sockets }.open(listener, names::look_up)?;
+            let socket = sockets.open(listener, names::look_up)?;
             let address = sys::net::local_address(&socket).map_err(StartError::System)?;
             opened.push((number, Listening::new(listener, socket), address));
         }
@@ -64,10 +69,21 @@ impl Listeners {
         Ok((Self { all, sockets }, addresses))
     }
 
-    /// Gives the listen queues their full length.
-    pub fn on_ready(&self) {
-        let sockets = self.all.iter().filter_map(|listener| listener.socket.as_ref());
-        sockets.for_each(|socket| drop(sys::net::set_backlog(socket, self.sockets.backlog)));
+    /// Makes the broker's listeners take or refuse connections.
+    pub fn set_listening(&mut self, on: bool) -> Result<(), StartError> {
+        if std::mem::replace(&mut self.sockets.is_listening, on) == on {
+            return Ok(());
+        }
+        for Listening { name, socket, .. } in self.all.iter().filter(|listener| listener.when_ready) {
+            let Some(socket) = socket else { continue };
+            let address = sys::net::local_address(socket).map_err(StartError::System)?;
+            let result = match on {
+                true => sys::net::start_listening(socket, self.sockets.backlog),
+                false => sys::net::stop_listening(socket),
+            };
+            result.map_err(|error| StartError::Bind { listener: name.clone(), address, error })?;
+        }
+        Ok(())
     }
 
     /// The number of listener ids, including those of closed listeners.
@@ -99,13 +115,6 @@ impl Listeners {
             self.all[usize::from(id.0)].socket = None;
         }
         closed
-    }
-
-    /// Closes all listeners except the controller listeners.
-    pub fn close_for_clients(&mut self) {
-        for listener in self.all.iter_mut().filter(|listener| !listener.for_controller) {
-            listener.socket = None;
-        }
     }
 
     /// Whether a listener of that name is open.
@@ -182,6 +191,9 @@ impl Sockets {
         address.set_port(listener.port);
         let failed = |error| StartError::Bind { listener: listener.name.clone(), address, error };
         let socket = listen(address, self.backlog, self.receive_buffer).map_err(failed)?;
+        if listener.when_ready && !self.is_listening {
+            sys::net::stop_listening(&socket).map_err(failed)?;
+        }
         if listener.for_controller {
             // Accepted connections inherit both, so they hold from their first response on.
             sys::tcp::shorten_retransmission_timeout(&socket);
@@ -217,13 +229,17 @@ mod tests {
             host: (*host).to_owned(),
             port,
             for_controller: false,
-            when_ready: false,
+            when_ready: true,
         };
         let mut setup = Setup::new(Arc::new(RealDisk::default()), Arc::new(|_, _| {}));
         setup.listeners = hosts.iter().map(listener).collect();
-        let (listeners, addresses) = Listeners::open(&setup).expect("the port is free");
+        let (mut listeners, addresses) = Listeners::open(&setup).expect("the port is free");
         assert_eq!(listeners.names(), hosts);
-        (listeners, addresses[0].port())
+        let port = addresses[0].port();
+        assert!(TcpStream::connect(("127.0.0.1", port)).is_err(), "the broker does not serve yet");
+        assert!(TcpListener::bind(("127.0.0.1", port)).is_err(), "the broker holds its port");
+        listeners.set_listening(true).expect("the port is still ours");
+        (listeners, port)
     }
 
     #[test]

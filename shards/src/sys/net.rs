@@ -112,14 +112,25 @@ pub fn listen(address: SocketAddr, backlog: i32, receive_buffer: Option<i32>) ->
         set_option(&socket, libc::SOL_SOCKET, libc::SO_RCVBUF, bytes)?;
     }
     call_with_address(libc::bind, &socket, address)?;
-    set_backlog(&socket, backlog)?;
+    start_listening(&socket, backlog)?;
     Ok(socket)
 }
 
-/// Starts to listen, or changes the length of the listen queue.
-pub fn set_backlog(socket: &OwnedFd, backlog: i32) -> io::Result<()> {
+pub fn start_listening(socket: &OwnedFd, backlog: i32) -> io::Result<()> {
+    set_option(socket, libc::SOL_SOCKET, libc::SO_REUSEADDR, 1)?;
     // SAFETY: plain call without pointers.
     check(unsafe { libc::listen(socket.as_raw_fd(), backlog.max(1)) as isize }).map(drop)
+}
+
+/// Makes a listening socket refuse connections, and resets those in its queue. The socket keeps its port:
+/// another could bind to that only if both had SO_REUSEADDR, or if this one had never listened.
+pub fn stop_listening(socket: &OwnedFd) -> io::Result<()> {
+    let address = local_address(socket)?;
+    // SAFETY: plain call without pointers.
+    check(unsafe { libc::shutdown(socket.as_raw_fd(), libc::SHUT_RD) as isize })?;
+    // The kernel has released the port if it had chosen it. Otherwise this fails, as the socket is bound.
+    let _ = call_with_address(libc::bind, socket, address);
+    set_option(socket, libc::SOL_SOCKET, libc::SO_REUSEADDR, 0)
 }
 
 /// A socket of the family of `address`.

@@ -260,6 +260,10 @@ impl TestMachine {
                 reply(effects, conn, b"open");
             }
             b'W' => reply(effects, conn, &self.context.core.0.to_be_bytes()),
+            b'O' => {
+                effects.push(Effect::SetListening(rest[..] == *b"on"));
+                reply(effects, conn, b"set");
+            }
             b'Y' => {
                 effects.push(Effect::Ready);
                 reply(effects, conn, b"ready");

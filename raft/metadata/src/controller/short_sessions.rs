@@ -4,6 +4,7 @@
 //! Invariants:
 //! - A broker gets a short session only after a series of fast heartbeats, in one incarnation and at this
 //!   controller. The exception is the silent previous leader, if its registration says that it sends them.
+//! - It ends with the handover of a controlled shutdown, after which the broker pauses its heartbeats.
 //! - A short session does not run while its broker waits for this controller's response.
 //! - All start over when this controller was paused, or when most brokers are silent at once: then the
 //!   controller is more likely cut off than they are.
@@ -25,7 +26,7 @@ const PAUSE_MS: i64 = 100;
 
 pub(super) struct ShortSessions {
     timeout_ms: i64,
-    /// Only unfenced brokers.
+    /// Only active brokers.
     brokers: BTreeMap<BrokerId, Heartbeats>,
     /// The offset of the last change to a broker. Brokers of any timing heartbeat early until they have it.
     changed_offset: Offset,
@@ -84,16 +85,19 @@ impl ShortSessions {
             Request::AssignReplicasToDirs(it) => (it.broker_id, it.broker_epoch, None),
             _ => return,
         };
-        if image.brokers.get(&BrokerId(id)).is_none_or(|broker| broker.fenced || broker.epoch.0 != epoch) {
+        if image
+            .brokers
+            .get(&BrokerId(id))
+            .is_none_or(|broker| !broker.is_active() || broker.epoch.0 != epoch)
+        {
             return;
         }
         let broker = self.brokers.entry(BrokerId(id)).or_default();
         (broker.silent_since, broker.pending_end) = (now, pending_end);
         let Some(offset) = offset else { return };
-        let is_leaving = matches!(request, Request::BrokerHeartbeat(it) if it.want_shut_down);
         broker.fast_count = match broker.last.replace((now, Offset(offset))) {
             Some(_) if broker.fast_count == FAST_HEARTBEATS_COUNT => FAST_HEARTBEATS_COUNT,
-            Some((at, offset)) if now <= at.after_ms(HEARTBEAT_GAP_MS_MAX) && !is_leaving => {
+            Some((at, offset)) if now <= at.after_ms(HEARTBEAT_GAP_MS_MAX) => {
                 broker.fast_count + u8::from(offset >= self.changed_offset)
             }
             _ => 0,
@@ -107,7 +111,7 @@ impl ShortSessions {
             Record::RegisterBroker(_) | Record::BrokerChange(_) | Record::UnregisterBroker { .. }
         ) {
             self.changed_offset = offset;
-            self.brokers.retain(|id, _| image.brokers.get(id).is_some_and(|broker| !broker.fenced));
+            self.brokers.retain(|id, _| image.brokers.get(id).is_some_and(|broker| broker.is_active()));
         }
     }
 

@@ -10,9 +10,10 @@
 //!   metadata has caught up and all logs of the first image are open. It is set again while the node cannot
 //!   follow the metadata log.
 //! - It registers again if it has been unregistered.
-//! - On shutdown it sends `want_shut_down` until the controller has moved its leaderships, then closes the
-//!   logs. It closes them at once with `controlled.shutdown.enable=false`, or when no controller has
-//!   responded for a whole session.
+//! - On shutdown it sends `want_shut_down` until the controller has moved its leaderships and the grace
+//!   period is over (`grace.rs`). Then it closes its clients' connections, and then the logs. It does so at
+//!   once with `controlled.shutdown.enable=false`, or when no controller has responded for a whole session.
+//! - Its ports refuse connections until the logs are open, and from the time that it closes them.
 //!
 //! It drives the watchdog (`health/watchdog.rs`) from the time that the broker is ready until it closes its
 //! logs.
@@ -27,6 +28,7 @@
 pub mod assignments;
 pub mod auto_create;
 mod contact;
+mod grace;
 pub mod producer_ids;
 
 use std::borrow::Cow;
@@ -62,6 +64,11 @@ const SESSION_RETRY_MS: i64 = 50;
 const REJECTED_RETRY_MS: i64 = 500;
 /// How long the controller may be unreachable before a warning is logged.
 const SILENCE_MS: i64 = 5_000;
+/// The ports open with the logs, since others may learn of the unfencing first. If that takes longer than
+/// this, they refuse connections again until the broker is ready.
+const EARLY_LISTEN_MS: i64 = 1_000;
+/// How long a broker waits for the approval once all brokers stop. The first to exit may end the quorum.
+const LAST_APPROVAL_MS: i64 = 1_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
@@ -87,6 +94,7 @@ pub struct Lifecycle {
     /// The count of shards that have opened all logs of the first image.
     open_cores: u16,
     open_partitions: u32,
+    disconnected_cores: u16,
     closed_cores: u16,
     marked_cores: u16,
     failed_dirs: BTreeSet<u16>,
@@ -97,7 +105,10 @@ pub struct Lifecycle {
     report_by: Mono,
     /// When a controlled shutdown gives up waiting for the controller.
     leave_by: Mono,
+    grace: grace::GracePeriods,
     has_reported_ready: bool,
+    /// While the ports listen: until when. `NEVER` once the broker is ready.
+    listens_until: Option<Mono>,
     /// The last logged error, so that a repeat is not logged.
     last_error: Option<&'static str>,
     /// When the next warning about an unreachable controller is due.
@@ -127,13 +138,16 @@ impl Lifecycle {
             next: Mono(0),
             open_cores: 0,
             open_partitions: 0,
+            disconnected_cores: 0,
             closed_cores: 0,
             marked_cores: 0,
             failed_dirs: BTreeSet::new(),
             failed_dirs_sent_count: 0,
             report_by: Mono::NEVER,
             leave_by: Mono::NEVER,
+            grace: grace::GracePeriods::default(),
             has_reported_ready: false,
+            listens_until: None,
             last_error: None,
             silent_from: Mono::NEVER,
             rejected_since: None,
@@ -146,7 +160,8 @@ impl Lifecycle {
     #[must_use]
     pub fn deadline(&self) -> Mono {
         let watchdog = self.watchdog.as_ref().filter(|_| self.is_watching());
-        self.request_deadline().min(watchdog.map_or(Mono::NEVER, Watchdog::deadline))
+        let deadline = self.request_deadline().min(watchdog.map_or(Mono::NEVER, Watchdog::deadline));
+        deadline.min(self.listens_until.unwrap_or(Mono::NEVER))
     }
 
     #[must_use]
@@ -158,9 +173,17 @@ impl Lifecycle {
         self.has_reported_ready && !matches!(self.state, State::Closing | State::Stopped)
     }
 
+    /// No request is due while one is in flight, or a slow controller would make the core spin.
+    fn next_request(&self) -> Mono {
+        if self.in_flight.is_some() {
+            Mono::NEVER
+        } else {
+            self.next.max(self.grace.end_of(self.identity.id))
+        }
+    }
+
     fn request_deadline(&self) -> Mono {
-        // No request is due while one is in flight, or a slow controller would make the core spin.
-        let next = if self.in_flight.is_some() { Mono::NEVER } else { self.next };
+        let next = self.next_request();
         match self.state {
             State::NoBroker | State::Closing | State::Stopped => Mono::NEVER,
             State::Leaving => next.min(self.leave_by).min(self.session_end),
@@ -180,6 +203,7 @@ impl Lifecycle {
             Event::Mesh { message, .. } => matches!(
                 message,
                 Mesh::LogsOpened(_)
+                    | Mesh::ConnectionsClosed
                     | Mesh::LogsClosed
                     | Mesh::DirsClosed
                     | Mesh::DirFailed(_)
@@ -204,6 +228,7 @@ impl Lifecycle {
             }
             Event::Mesh { message, .. } => match message {
                 Mesh::LogsOpened(count) => self.on_logs_opened(now, count, effects),
+                Mesh::ConnectionsClosed => self.on_connections_closed(node),
                 Mesh::LogsClosed => self.on_logs_closed(node),
                 Mesh::DirsClosed => self.on_dirs_closed(node),
                 Mesh::ReplicaPlaced(key, dir) => self.assignments.on_replica_placed(key, dir),
@@ -225,6 +250,9 @@ impl Lifecycle {
             && node.image.metadata_version().has_directory_assignment()
         {
             self.assignments.leaving = leaving;
+        }
+        if self.listens_until.is_some_and(|until| until <= now.mono) {
+            self.listen(None, effects);
         }
         if self.request_deadline() <= now.mono {
             self.tick(now, node, effects);
@@ -248,7 +276,7 @@ impl Lifecycle {
             }
             self.assignments.tick(now, node, effects);
         }
-        if self.in_flight.is_some() || now.mono < self.next {
+        if now.mono < self.next_request() {
             return;
         }
         match self.state {
@@ -294,10 +322,12 @@ impl Lifecycle {
         // Below `metadata.version` 3.7-IV2 a broker can only resign as a whole.
         let is_stuck = !node.image.metadata_version().has_directory_assignment()
             && self.watchdog().is_some_and(Watchdog::has_resigned);
+        let withheld = self.grace.withheld(now.mono).filter(|_| self.state == State::Running);
+        let (withheld_until, offset) = withheld.unwrap_or((Mono::NEVER, node.metadata_offset));
         let request = BrokerHeartbeatRequest {
             broker_id: self.identity.id.0,
             broker_epoch: node.broker_epoch.0,
-            current_metadata_offset: node.metadata_offset.0,
+            current_metadata_offset: offset.0,
             want_fence: self.is_metadata_stalled
                 || is_stuck
                 || (self.state == State::Fenced && self.open_cores < self.identity.shards),
@@ -316,6 +346,7 @@ impl Lifecycle {
             }),
         };
         self.send_request(now, node, &request, effects);
+        self.next = self.next.min(withheld_until);
     }
 
     fn send_request<'m, Q: Request<'m>>(
@@ -416,6 +447,7 @@ impl Lifecycle {
                 }
                 self.state = State::Fenced;
                 self.next = now.mono;
+                self.maybe_listen_early(now, effects);
                 effects.log(
                     Level::Info,
                     "registered with the controller",
@@ -518,6 +550,7 @@ impl Lifecycle {
                 self.state = State::Running;
                 if !self.has_reported_ready {
                     self.has_reported_ready = true;
+                    self.listen(Some(Mono::NEVER), effects);
                     effects.push(Effect::Ready);
                 }
             }
@@ -544,6 +577,11 @@ impl Lifecycle {
     /// Sends an early heartbeat if the metadata change calls for one.
     pub fn on_metadata(&mut self, now: Now, before: &Arc<Layers>, node: &Node, delta: &Delta) {
         let layers = &node.layers;
+        if matches!(self.state, State::Running | State::Leaving)
+            && self.grace.on_metadata(now.mono, node, delta)
+        {
+            self.leave_by = self.leave_by.min(now.mono.after_ms(LAST_APPROVAL_MS));
+        }
         // Another broker's controlled shutdown waits until all brokers report the new offset. This broker may
         // also have been fenced.
         if matches!(self.state, State::Fenced | State::Leaving) || !delta.brokers.is_empty() {
@@ -571,7 +609,20 @@ impl Lifecycle {
             effects.log(Level::Info, "loaded logs", vec![("partitions", self.open_partitions.to_string())]);
             if self.state == State::Fenced {
                 self.next = now.mono;
+                self.maybe_listen_early(now, effects);
             }
+        }
+    }
+
+    fn maybe_listen_early(&mut self, now: Now, effects: &mut Effects) {
+        if self.open_cores == self.identity.shards && !self.has_reported_ready {
+            self.listen(Some(now.mono.after_ms(EARLY_LISTEN_MS)), effects);
+        }
+    }
+
+    fn listen(&mut self, until: Option<Mono>, effects: &mut Effects) {
+        if std::mem::replace(&mut self.listens_until, until).is_some() != until.is_some() {
+            effects.push(Effect::SetListening(until.is_some()));
         }
     }
 
@@ -620,7 +671,17 @@ impl Lifecycle {
     fn close(&mut self, node: &mut Node, effects: &mut Effects) {
         self.watchdog.iter().for_each(|watchdog| watchdog.on_closing(node, effects));
         self.state = State::Closing;
-        self.broadcast(node, || Mesh::CloseLogs);
+        self.listen(None, effects);
+        self.broadcast(node, || Mesh::CloseConnections);
+    }
+
+    /// No log closes earlier, or a fetch on another shard would get NOT_LEADER_OR_FOLLOWER. KafkaJS then
+    /// rejoins its group, whereas after a disconnect it only refreshes its metadata.
+    fn on_connections_closed(&mut self, node: &mut Node) {
+        self.disconnected_cores += 1;
+        if self.disconnected_cores == self.identity.shards {
+            self.broadcast(node, || Mesh::CloseLogs);
+        }
     }
 
     fn broadcast(&self, node: &mut Node, message: impl Fn() -> Mesh) {

@@ -6,7 +6,7 @@ use protocol::{ApiKey, ErrorCode};
 
 use super::{Connections, Reply};
 use crate::messages::effect::Effects;
-use crate::messages::ids::RequestRef;
+use crate::messages::ids::{ConnId, RequestRef};
 use crate::messages::log::{CLOSES_LOGGED_COUNT_MAX, CLOSING, Level, STUCK_SHARD};
 use crate::node::Node;
 use crate::timing::slow::printable;
@@ -52,6 +52,25 @@ impl CloseReason {
 }
 
 impl Connections {
+    /// Closes every connection at a shutdown, after the responses to its Produces in flight. As in Kafka, any
+    /// other request gets no response.
+    pub fn close_all(&mut self, effects: &mut Effects) {
+        self.are_closing = true;
+        let conns: Vec<ConnId> = self.connections.keys().copied().collect();
+        conns.into_iter().for_each(|conn| self.maybe_close_for_shutdown(conn, effects));
+    }
+
+    /// Also for a connection that was accepted or moved here just before the shutdown.
+    pub fn maybe_close_for_shutdown(&mut self, conn: ConnId, effects: &mut Effects) {
+        let Some(connection) = self.connections.get_mut(&conn).filter(|_| self.are_closing) else { return };
+        let produces_count = connection.started.iter().filter(|request| request.is_produce).count();
+        connection.fail(connection.first_sequence.wrapping_add(produces_count as u32));
+        connection.maybe_close(conn, effects);
+        if connection.is_over() {
+            self.remove(conn);
+        }
+    }
+
     /// Completes a request by closing its connection, after the earlier responses. Returns whether another
     /// request may be able to start.
     #[cold]

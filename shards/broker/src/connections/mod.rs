@@ -168,6 +168,8 @@ pub struct Connections {
     reading_ahead_count: usize,
     /// SASL jobs that have not completed.
     sasl_jobs_counts: Map<ListenerId, u32>,
+    /// The broker shuts down.
+    are_closing: bool,
     timing: Timing,
 }
 

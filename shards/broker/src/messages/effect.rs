@@ -195,6 +195,8 @@ pub enum Effect {
         /// has yet to take.
         handover: Option<Arc<Handover>>,
     },
+    /// Whether the broker's listeners take connections or refuse them.
+    SetListening(bool),
     /// This broker is registered, unfenced and caught up.
     Ready,
     /// This core has stopped cleanly: its files are closed and no operation is in flight.

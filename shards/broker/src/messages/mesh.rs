@@ -99,7 +99,11 @@ pub enum Mesh {
     },
     /// To a shard that was stuck: the batches that the sender has rejected in its place.
     BatchesRejected(Vec<(PartitionKey, Sequences)>),
-    /// The controlled shutdown is complete: close the logs.
+    /// The controlled shutdown is complete: close the clients' connections.
+    CloseConnections,
+    /// The sender starts no more requests, and responds only to its Produces in flight.
+    ConnectionsClosed,
+    /// No shard serves clients any more: close the logs.
     CloseLogs,
     /// The sender has closed all its logs. Sent to every core, after the sender's last checkpoint entries.
     LogsClosed,

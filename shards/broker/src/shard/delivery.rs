@@ -335,11 +335,15 @@ impl Shard {
                     .into_iter()
                     .for_each(|(key, batches)| self.partitions.on_rejected(now.mono, key, batches));
             }
+            Mesh::CloseConnections => {
+                self.requests.connections().close_all(effects);
+                self.node.send(from, Mesh::ConnectionsClosed);
+            }
             Mesh::CloseLogs => self.partitions.close_all(now, &mut self.node, effects),
             Mesh::CloseDirs(epoch) => self.dirs.close(&mut self.node, epoch, effects),
             Mesh::LogsClosed => self.dirs.on_logs_closed(&mut self.node, effects),
             // These go to the broker lifecycle.
-            Mesh::DirsClosed | Mesh::LogsOpened(_) | Mesh::ReplicaPlaced(..) => {}
+            Mesh::ConnectionsClosed | Mesh::DirsClosed | Mesh::LogsOpened(_) | Mesh::ReplicaPlaced(..) => {}
             Mesh::QuotaMeters(meters) => self.node.quotas.adopt(now.mono, &meters),
             Mesh::SetLogLevel { logger, level } => self.node.loggers.set(logger, level),
             Mesh::Stop => effects.push(Effect::Stopped),

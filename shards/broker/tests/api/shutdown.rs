@@ -1,6 +1,8 @@
 //! Shutdown during other work: it completes, and marks a log dir as clean only if it is.
 
+use broker::messages::ids::ListenerId;
 use metadata::records::Record;
+use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use sim::assemble::Shape;
 use sim::faults::Kind;
@@ -93,6 +95,37 @@ fn shutdown_closes_a_log_under_continuous_writes() {
     rig.release();
     assert_eq!(code(&mut rig, first), Some(0));
     assert!(rig.read(MARKER).is_some());
+}
+
+#[test]
+fn shutdown_responds_to_a_produce_in_flight_and_closes_the_connection_of_a_pending_fetch() {
+    let mut rig = Rig::node(Shape { shards: 2, ..Shape::default() });
+    let topics = vec![CreatableTopic {
+        name: "t".into(),
+        num_partitions: 1,
+        replication_factor: 1,
+        ..Default::default()
+    }];
+    rig.request_and_wait(7, &CreateTopicsRequest { topics, timeout_ms: 9_000, ..Default::default() });
+    rig.pass(100);
+    let partition = FetchPartition { partition_max_bytes: 1 << 20, ..Default::default() };
+    let topics = vec![FetchTopic { topic: "t".into(), partitions: vec![partition], ..Default::default() }];
+    let fetch = FetchRequest { max_wait_ms: 60_000, min_bytes: 1 << 20, topics, ..Default::default() };
+    let fetches = [0, 1].map(|core| {
+        let conn = rig.connect(core, ListenerId(0));
+        rig.send_over(conn, 11, &fetch)
+    });
+    rig.hold().appends = true;
+    let in_flight = produce(&mut rig, 1, 1_000);
+    rig.begin_stop();
+    rig.until("the fetches are closed", |rig| fetches.iter().all(|sent| rig.is_closed(*sent)));
+    assert_eq!(fetches.map(|sent| rig.take_response(sent)), [None, None]);
+    let late = rig.connect(0, ListenerId(0));
+    let late = rig.send_over(late, 11, &fetch);
+    assert!(rig.is_closed(late) && !rig.is_closed(in_flight));
+    rig.release();
+    assert_eq!(code(&mut rig, in_flight), Some(0));
+    assert!(rig.is_closed(in_flight));
 }
 
 /// A node that restarts after a clean shutdown, while the test keeps its background jobs from running.

@@ -18,6 +18,7 @@ mod quorum;
 mod scrubbing;
 mod state_reports;
 mod status;
+mod stops;
 mod strimzi;
 mod zones;
 

@@ -101,6 +101,8 @@ pub struct RunningNode {
     pub outgoing: Option<Vec<(u16, Effect)>>,
     /// The node has reported readiness.
     pub ready: bool,
+    /// Whether the broker's port takes connections.
+    pub is_listening: bool,
     /// All logs of the first metadata image are loaded.
     pub logs_open: bool,
     /// The fatal error, if any.
@@ -239,6 +241,7 @@ impl RunningNode {
             clock: Clock::default(),
             outgoing: None,
             ready: false,
+            is_listening: false,
             logs_open: false,
             fatal: None,
             repaired: Vec::new(),
@@ -633,6 +636,7 @@ impl RunningNode {
                     net.disconnect_core(queue, self.run, shard.0, &handover);
                 }
             }
+            Effect::SetListening(on) => self.is_listening = on,
             Effect::Ready => self.ready = true,
             Effect::Stopped => self.cores[usize::from(core)].stopped = true,
             Effect::Fatal(why) => self.fatal = Some(why.into()),

@@ -29,6 +29,7 @@ mod shrink;
 mod simulation;
 mod sites;
 mod slices;
+mod stops;
 mod tiered;
 mod wires;
 

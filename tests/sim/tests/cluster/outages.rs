@@ -61,7 +61,7 @@ impl Simulation {
     }
 
     /// The number of partitions that a node leads according to its local state.
-    fn led_count(&self, number: usize) -> usize {
+    pub fn led_count(&self, number: usize) -> usize {
         self.on(|cluster| {
             let node = cluster.hosts[number].node.as_ref().expect("it runs");
             let open =
@@ -71,7 +71,7 @@ impl Simulation {
     }
 
     /// A broker that leads partitions and is not the active controller.
-    fn some_leader(&self) -> usize {
+    pub fn some_leader(&self) -> usize {
         let brokers = self.on(|cluster| cluster.plan.brokers.clone());
         let mut others = brokers.into_iter().map(|id| id as usize).filter(|id| *id != self.controller());
         others.find(|id| self.led_count(*id) > 0).expect("leaders are spread")

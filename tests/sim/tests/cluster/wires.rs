@@ -266,7 +266,7 @@ impl Cluster {
             Some(_) if self.wires.without_sidecar.is_some_and(|it| it == from || it == to) => {
                 Err(DialError::Refused)
             }
-            Some(_) if self.hosts[to].is_stopping && port == BROKER_PORT => Err(DialError::Refused),
+            Some(node) if !node.is_listening && port == BROKER_PORT => Err(DialError::Refused),
             Some(node) => {
                 let (kind, other) = match port {
                     CONTROLLER_PORT => (ListenerKind::Controller, node.shards()),
