@@ -178,6 +178,9 @@ class Helm(Case):
             with self.assertRaisesRegex(AssertionError, "schema"):
                 render(**values)
 
+    def test_a_rolling_restart_outwaits_the_dns_cache_of_a_jvm(self) -> None:
+        self.assertGreaterEqual(render()["StatefulSet", "events-node"]["spec"]["minReadySeconds"], 30)
+
     def test_a_key_that_the_chart_would_override_is_rejected(self):
         with self.assertRaisesRegex(AssertionError, "advertised.listeners would have no effect"):
             render(config={"advertised.listeners": "CLIENT://kafka:9092"})

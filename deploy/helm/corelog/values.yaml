@@ -86,7 +86,7 @@ podSecurityContext:
   seccompProfile: {type: RuntimeDefault}
 
 disruptionBudget: true
-# How long a restarted pod must be ready before the next one restarts. Some Kubernetes versions ignore it with
-# podManagementPolicy: Parallel, and wait for readiness only.
-minReadySeconds: 10
+# How long a restarted pod must be ready before the next one restarts. A JVM caches a pod's old address for 30 s.
+# Some Kubernetes versions ignore it with podManagementPolicy: Parallel, and wait for readiness only.
+minReadySeconds: 30
 terminationGracePeriodSeconds: 330
