@@ -108,6 +108,28 @@ pub(super) fn sorted(topology: &Topology) -> Vec<&Subtopology<'static>> {
     subtopologies
 }
 
+/// A form that is equal for topologies that differ only in the order of their lists (KAFKA-21302).
+pub(super) fn unordered(topology: &Topology) -> Vec<impl PartialEq> {
+    Vec::from_iter(sorted(topology).into_iter().map(|it| {
+        let names = [&it.source_topics, &it.repartition_sink_topics].map(BTreeSet::from_iter);
+        let infos = [&it.repartition_source_topics, &it.state_changelog_topics].map(|topics| {
+            BTreeSet::from_iter(topics.iter().map(|it| {
+                let configs = BTreeMap::from_iter(it.topic_configs.iter().map(|it| (&it.key, &it.value)));
+                (&it.name, it.partitions, it.replication_factor, configs)
+            }))
+        });
+        // An index becomes the rank of its topic's name, since many groups may repeat one long name.
+        let ordered = Vec::from_iter(BTreeSet::from_iter(inputs(it)));
+        let ranks = Vec::from_iter(inputs(it).map(|name| ordered.binary_search(&name)));
+        let (sources, internal) = ranks.split_at(it.source_topics.len());
+        let groups = BTreeSet::from_iter(it.copartition_groups.iter().map(|it| {
+            let lists = [(&it.source_topics, sources), (&it.repartition_source_topics, internal)];
+            lists.map(|(list, of)| BTreeSet::from_iter(list.iter().map(|at| of.get(*at as usize).copied())))
+        }));
+        (&it.subtopology_id, names, infos, groups)
+    }))
+}
+
 pub(super) fn configure(topology: &Topology, topics: &dyn Topics) -> Result<Configured, Rejection> {
     match try_configure(topology, topics) {
         Ok(configured) => Ok(configured),

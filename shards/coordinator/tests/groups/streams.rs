@@ -5,8 +5,8 @@ use std::sync::Arc;
 use coordinator::streams::HeartbeatResult;
 use coordinator::{Request, Response};
 use protocol::client::streams_group_heartbeat::{
-    CopartitionGroup, Endpoint, StreamsGroupHeartbeatRequest, Subtopology, TaskIds, TaskOffset, TopicInfo,
-    Topology,
+    CopartitionGroup, Endpoint, KeyValue, StreamsGroupHeartbeatRequest, Subtopology, TaskIds, TaskOffset,
+    TopicInfo, Topology,
 };
 use protocol::{ErrorCode, Rng};
 
@@ -521,4 +521,48 @@ fn cached_endpoint_information_is_rebuilt_only_for_the_member_that_changed() {
     assert!(Arc::ptr_eq(&two[1], &revoked[1]));
     endpoints(report("b", -1, &[], &[]));
     assert_eq!(endpoints(report("a", 3, &[0, 1], &[])).len(), 1);
+}
+
+/// KAFKA-21302. A copartition group refers to its topics by their indexes in the subtopology's lists.
+#[test]
+fn a_topology_is_the_same_in_any_order_of_its_lists() {
+    let config = |key: &'static str| KeyValue { key: key.into(), value: "1".into() };
+    let group = |sources: &[i16], internal: &[i16]| CopartitionGroup {
+        source_topics: sources.to_vec(),
+        repartition_source_topics: internal.to_vec(),
+        ..CopartitionGroup::default()
+    };
+    let log = TopicInfo { topic_configs: vec![config("segment.ms"), config("flush.ms")], ..topic("log", 0) };
+    let first = Subtopology {
+        state_changelog_topics: vec![log, topic("other", 0)],
+        repartition_sink_topics: vec!["x".into(), "y".into()],
+        repartition_source_topics: vec![topic("x", 4), topic("y", 4)],
+        copartition_groups: vec![group(&[0, 1], &[0]), group(&[2], &[1])],
+        ..subtopology("0", &["a", "b", "c"])
+    };
+    let is_admitted = |change: fn(&mut Subtopology<'static>)| {
+        let (mut host, mut second) = (Host::new(1), first.clone());
+        assert_eq!(send(&mut host, join_with("a", vec![first.clone()])).response.error_code, 0);
+        change(&mut second);
+        send(&mut host, join_with("b", vec![second])).response.error_code == 0
+    };
+    assert!(is_admitted(|it| it.copartition_groups[0].source_topics.reverse()));
+    assert!(is_admitted(|it| it.copartition_groups.reverse()));
+    assert!(is_admitted(|it| it.repartition_sink_topics.reverse()));
+    assert!(is_admitted(|it| it.state_changelog_topics.reverse()));
+    assert!(is_admitted(|it| it.state_changelog_topics[0].topic_configs.reverse()));
+    assert!(is_admitted(|it| {
+        it.source_topics.reverse();
+        it.repartition_source_topics.reverse();
+        for group in &mut it.copartition_groups {
+            group.source_topics.iter_mut().for_each(|index| *index = 2 - *index);
+            group.repartition_source_topics.iter_mut().for_each(|index| *index = 1 - *index);
+        }
+    }));
+    // The same indexes now name other topics.
+    assert!(!is_admitted(|it| it.source_topics.reverse()));
+    assert!(!is_admitted(|it| it.repartition_source_topics.reverse()));
+    assert!(!is_admitted(|it| it.copartition_groups[0].source_topics.push(2)));
+    assert!(!is_admitted(|it| it.repartition_source_topics[0].partitions = 2));
+    assert!(!is_admitted(|it| it.state_changelog_topics[0].topic_configs[0].value = "2".into()));
 }
