@@ -66,6 +66,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.files.open(&file);
                 self.sockets.queue_file(conn, file, position, len as usize, now);
             }
+            Effect::DemoteAddress(conn) => self.sockets.demote_address(conn),
             Effect::Close { conn } => self.sockets.close_when_flushed(conn, now),
             Effect::Move { conn, to, moved } => {
                 let load = &self.hosts[usize::from(to.0)].load;

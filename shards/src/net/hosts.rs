@@ -32,7 +32,7 @@ pub struct Hosts {
     /// How long the result of a lookup is reused, also a failure.
     reuse: Duration,
     known: Mutex<BTreeMap<String, Host>>,
-    /// When a connection to each address last failed without a response.
+    /// When a connection to each address last failed without a response, or had only rejections.
     failed_at: Mutex<BTreeMap<SocketAddr, Instant>>,
 }
 

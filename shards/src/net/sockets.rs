@@ -475,6 +475,10 @@ impl Sockets {
         events.extend(open.map(|conn| Event::Drained { conn }));
     }
 
+    pub fn demote_address(&mut self, id: ConnId) {
+        self.table.get(id).into_iter().for_each(|conn| HOSTS.demote(conn.address));
+    }
+
     /// Closes a connection once it is flushed.
     pub fn close_when_flushed(&mut self, id: ConnId, now: Mono) {
         let Some(conn) = self.table.get(id) else { return };

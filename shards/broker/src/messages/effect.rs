@@ -53,6 +53,8 @@ pub enum Effect {
         conn: ConnId,
         bytes: Bytes,
     },
+    /// The next `Dial` prefers another address of the host than this connection's.
+    DemoteAddress(ConnId),
     /// Closes the connection once its queue has been sent.
     Close {
         conn: ConnId,

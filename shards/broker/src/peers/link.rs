@@ -400,6 +400,7 @@ impl Link {
         let Some(error) = rejection else { return };
         let message = "node keeps rejecting requests; connecting again in case its address has changed";
         node.log_limiter.log(now, effects, Level::Info, message, || self.fields(("error", error.name())));
+        effects.list.extend(self.conn().map(Effect::DemoteAddress));
         self.close_connection(now, effects);
     }
 

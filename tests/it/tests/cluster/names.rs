@@ -118,3 +118,13 @@ fn followers_take_the_next_address_after_one_that_accepts_and_closes() {
     replicates(&cluster, "t");
     assert!(accepted.try_iter().count() > 0);
 }
+
+/// Both brokers try the addresses in the same order, so one of them first reaches itself.
+#[test]
+fn followers_take_the_next_address_after_one_that_rejects_every_request() {
+    let hosts = "127.0.0.22 n2.test n3.test\n127.0.0.23 n2.test n3.test\n";
+    let Some(cluster) = up("dns-shared", hosts) else { return };
+    cluster.create("t", 2, 2);
+    replicates(&cluster, "t");
+    assert!(BROKERS.iter().any(|id| cluster[*id].times_logged("keeps rejecting requests") > 0));
+}

@@ -628,6 +628,8 @@ impl RunningNode {
             Effect::Log(line) => self.log(queue, core, &line),
             // Connections are not limited here.
             Effect::Reconfigure(..) | Effect::SetLogLevel(_) => {}
+            // A host has one address here.
+            Effect::DemoteAddress(_) => {}
             Effect::ShareUsage { conn, usage } => net.share_usage(conn_of(net, conn), usage),
             Effect::ShardStuck { shard, is_stuck, handover, .. } => {
                 let stuck = &mut self.cores[usize::from(shard.0)];
