@@ -119,6 +119,10 @@ pub trait Disk: Send + Sync {
     fn is_link(&self, _path: &Path) -> bool {
         false
     }
+    /// Fails if the permissions forbid writing to a file or directory. Opens nothing.
+    fn check_writable(&self, _path: &Path) -> io::Result<()> {
+        Ok(())
+    }
     /// The entries of a directory, sorted by name.
     fn list(&self, path: &Path) -> io::Result<Vec<DirEntry>>;
     /// Makes a directory's entries durable.

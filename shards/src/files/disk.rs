@@ -488,6 +488,10 @@ impl Disk for RealDisk {
         StdDisk.is_link(path)
     }
 
+    fn check_writable(&self, path: &Path) -> io::Result<()> {
+        sys::file::check_writable(path)
+    }
+
     fn list(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
         StdDisk.list(path)
     }

@@ -44,6 +44,15 @@ pub fn pread(file: i32, bytes: &mut BytesMut, len: usize, position: u64) -> io::
     Ok(got)
 }
 
+/// Fails only with EACCES. An old seccomp profile rejects the call itself with EPERM.
+pub fn check_writable(path: &std::path::Path) -> io::Result<()> {
+    let path = std::ffi::CString::new(path.as_os_str().as_encoded_bytes())?;
+    // SAFETY: the path ends with a zero byte, and outlives the call.
+    let result = unsafe { libc::faccessat(libc::AT_FDCWD, path.as_ptr(), libc::W_OK, libc::AT_EACCESS) };
+    let error = check(result as isize).err();
+    error.filter(|error| error.raw_os_error() == Some(libc::EACCES)).map_or(Ok(()), Err)
+}
+
 /// Opens a file again for reading. It uses the descriptor, since the path may refer to another file by now.
 pub fn open_again(file: i32, flags: i32) -> io::Result<std::fs::File> {
     std::fs::OpenOptions::new().read(true).custom_flags(flags).open(format!("/proc/self/fd/{file}"))

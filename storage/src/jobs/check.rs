@@ -6,13 +6,14 @@
 //! batch): look-ups verify the index, and cold reads check CRCs.
 
 use std::io;
+use std::path::Path;
 
 use protocol::{Offset, Timestamp};
 
 use super::open::{Files, Opened};
 use super::walk::{Step, Walk};
 use crate::config::LogConfig;
-use crate::file::{Disk, File, OpenMode, read_full};
+use crate::file::{DirEntry, Disk, File, OpenMode, read_full};
 use crate::index::{Entry, OffsetEntry, TimeEntry};
 use crate::log::LoadedSegment;
 use crate::names;
@@ -24,6 +25,13 @@ const WHOLE_BYTES_MAX: u64 = 16 << 10;
 /// Unindexed bytes at the end of a segment beyond which its index is considered incomplete.
 const UNINDEXED_BYTES_MAX: u64 = 1 << 20;
 const TXNINDEX_BYTES_MAX: u64 = 1 << 30;
+
+/// Fails if the broker may not write to a partition's directory, or to a file that it writes in place.
+pub(super) fn writable(disk: &dyn Disk, dir: &Path, entries: &[DirEntry]) -> io::Result<()> {
+    let suffixes = [names::LOG, names::INDEX, names::TIMEINDEX, names::TXNINDEX, names::SNAPSHOT];
+    let files = entries.iter().filter(|it| suffixes.iter().any(|s| names::offset_of(&it.name, s).is_some()));
+    files.map(|it| dir.join(&it.name)).chain([dir.into()]).try_for_each(|path| disk.check_writable(&path))
+}
 
 /// Checks one segment.
 pub(super) fn segment(

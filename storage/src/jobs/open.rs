@@ -258,6 +258,7 @@ fn open(
     on_progress: &mut dyn FnMut(usize),
 ) -> io::Result<Option<(Loaded, OpenReport)>> {
     let listed = disk.list(dir)?;
+    check::writable(disk, dir, &listed)?;
     let interrupted = finish_interrupted(disk, dir, &listed, options.clean)?;
     let mut files = if interrupted { Files::list(disk, dir)? } else { Files::of(dir, listed) };
     // A clean directory is only read, because ten thousand of them must not cost a sync each.

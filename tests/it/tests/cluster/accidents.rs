@@ -1,6 +1,7 @@
 //! Accidents to data directories that need a real file system or a real quorum.
 
 use std::fs;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -21,7 +22,7 @@ fn try_produce(node: &Node, topic: &str, timestamp: i64) -> Option<Offset> {
     produced.ok().map(|produced| produced.base_offset)
 }
 
-fn produce(node: &Node, topic: &str) -> Offset {
+pub fn produce(node: &Node, topic: &str) -> Offset {
     eventually("a record is acknowledged", || try_produce(node, topic, 1_700_000_000_000))
 }
 
@@ -36,6 +37,17 @@ pub fn segments(dir: &Path) -> Vec<PathBuf> {
 
 pub fn copy(from: &Path, to: &Path) {
     assert!(Command::new("cp").arg("-aT").arg(from).arg(to).status().expect("cp is installed").success());
+}
+
+/// Starts a node to which file permissions apply, even if the test runs as root.
+pub fn start(node: &mut Node) {
+    if fs::metadata("/proc/self").expect("Linux has it").uid() != 0 {
+        return node.start();
+    }
+    let mut command = Command::new("setpriv");
+    command.args(["--bounding-set=-dac_override,-dac_read_search", "--inh-caps=-all"]);
+    command.arg(it::binary()).arg("start").arg(node.properties());
+    node.start_program(command, |_| {});
 }
 
 /// Moves `t-0` of a stopped node elsewhere, and leaves a link.
@@ -68,6 +80,49 @@ fn a_partition_behind_a_dead_link_is_reported_and_returns_with_its_target() {
     assert!(status.contains("t-0 is offline: its directory is a file, or a symbolic link"), "{status}");
     fs::rename(unmounted, target).expect("a writable folder");
     assert!(produce(&node, "t") > Offset(0));
+}
+
+#[test]
+fn a_partition_that_is_not_writable_at_startup_is_reported_and_returns_without_a_restart() {
+    let mut node = Node::up("read-only", &[("log.retention.ms", "-1"), ("log.roll.ms", "1000")]);
+    // Each topic is named after the file that becomes read-only. The broker writes the first six in place.
+    let topics =
+        ["dir", "log", "old", "index", "timeindex", "snapshot", "leader-epoch-checkpoint", "metadata"];
+    let (in_place, replaced) = topics.split_at(6);
+    let roll = |node: &Node, topic, count: i64| {
+        eventually("a record is acknowledged", || {
+            try_produce(node, topic, 1_700_000_000_000 + count * 10_000)
+        })
+    };
+    for topic in topics {
+        node.tool(&format!("topics --create --topic {topic}"));
+        (0..2).for_each(|count| _ = roll(&node, topic, count));
+    }
+    node.stop();
+    let paths = topics.map(|topic| {
+        let dir = node.data().join(format!("{topic}-0"));
+        let mut files =
+            Vec::from_iter(fs::read_dir(&dir).expect("it is there").flatten().map(|it| it.path()));
+        files.retain(|path| path.to_string_lossy().ends_with(topic));
+        match topic {
+            "dir" => dir,
+            "old" => segments(&dir).remove(0),
+            _ => files.into_iter().max().expect("the partition has such a file"),
+        }
+    });
+    let chmod = |path, mode| fs::set_permissions(path, fs::Permissions::from_mode(mode)).expect("it is ours");
+    paths.iter().for_each(|path| chmod(path, 0o555));
+    start(&mut node);
+    for topic in replaced {
+        assert!([2, 3].iter().all(|count| roll(&node, topic, *count) >= Offset(*count)));
+    }
+    node.wait_until("each is reported", |it| it.times_logged("is offline; retrying") == in_place.len());
+    paths[..in_place.len()].iter().for_each(|path| chmod(path, 0o755));
+    for topic in in_place {
+        assert!(roll(&node, topic, 2) >= Offset(2));
+    }
+    assert!(node.stop().success());
+    assert_eq!(node.times_logged("Permission denied"), in_place.len(), "{}", node.log());
 }
 
 #[test]

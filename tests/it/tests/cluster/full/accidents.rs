@@ -15,7 +15,7 @@ mod every_node;
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::SocketAddr;
-use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Arc, Mutex};
@@ -28,7 +28,7 @@ use it::tmpfs::Tmpfs;
 use protocol::records::{BatchBuilder, Batches};
 use protocol::{Offset, Rng, Timestamp};
 
-use crate::accidents::{copy, segments};
+use crate::accidents::{copy, segments, start};
 
 const MINUTE: Duration = Duration::from_secs(60);
 const STARTS_LATER: &str = "the log starts later";
@@ -414,17 +414,6 @@ fn stored(dir: &Path) -> Option<BTreeMap<Offset, Vec<u8>>> {
         }
     }
     Some(found)
-}
-
-/// Starts a node to which file permissions apply, even if the test runs as root.
-fn start(node: &mut Node) {
-    if fs::metadata("/proc/self").expect("Linux has it").uid() != 0 {
-        return node.start();
-    }
-    let mut command = Command::new("setpriv");
-    command.args(["--bounding-set=-dac_override,-dac_read_search", "--inh-caps=-all"]);
-    command.arg(it::binary()).arg("start").arg(node.properties());
-    node.start_program(command, |_| {});
 }
 
 fn has_exited(node: &Node) -> bool {
