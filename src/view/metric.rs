@@ -27,7 +27,7 @@ pub struct Metric {
     fill: Fill,
 }
 
-/// When a metric has MBeans. `/metrics` has its series regardless.
+/// When a metric has MBeans. It does not affect `/metrics`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Presence {
     Always,
@@ -134,9 +134,11 @@ impl Metric {
     }
 
     /// Emits every value. Only controllers emit controller metrics, or sums over a cluster would grow with
-    /// each broker.
+    /// each broker. Topics have no series of tiered storage while that is off.
     pub fn values(&self, view: &View, out: &mut Out<'_>) {
-        if view.facts.is_controller || !self.bean.starts_with("kafka.controller:") {
+        let is_off =
+            view.remote_store.is_none() && self.bean.ends_with("topic=*") && self.bean.contains("Remote");
+        if !is_off && (view.facts.is_controller || !self.bean.starts_with("kafka.controller:")) {
             (self.fill)(view, out);
         }
     }

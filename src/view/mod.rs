@@ -16,6 +16,7 @@ use crate::view::process::Process;
 use crate::view::raft_rates::RaftRates;
 use metadata::config::static_config::StaticConfig;
 use metadata::image::Image;
+use metadata::topics::Topic;
 use protocol::BrokerId;
 use shards::metrics::{ApiCounts, TopicCounts};
 use shards::report::{
@@ -316,6 +317,10 @@ impl View {
         if parts.topics {
             view.walk(observer, shards.clone().map(|core| (core, ReportRequest::Topics(0))).collect())
                 .await?;
+            // A broker with a replica keeps a topic's zeros, which `increase()` needs.
+            let (id, zeros) = (BrokerId(view.facts.node_id), TopicCounts::default());
+            let is_own = |it: &Arc<Topic>| it.partitions.values().any(|it| it.replicas.contains(&id));
+            view.topics.retain(|name, it| *it != zeros || view.image.topic_named(name).is_some_and(is_own));
         }
         if parts.partitions {
             view.walk(observer, observer.partitions_of(&view.image)).await?;

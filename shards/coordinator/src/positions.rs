@@ -26,6 +26,8 @@ pub struct Positions {
     pub topics: Vec<TopicPosition>,
     /// Share groups are listed by id only, since share coordinators store their offsets.
     pub share_groups: Vec<Arc<str>>,
+    /// The groups of this slice that have members.
+    pub running: Vec<Arc<str>>,
 }
 
 #[derive(Debug)]
@@ -61,6 +63,7 @@ impl Groups {
             if matches!(held.group, Some(Group::Share(_))) {
                 out.share_groups.push(Arc::clone(group));
             }
+            out.running.extend((!held.is_idle()).then(|| Arc::clone(group)));
             let mut bound = Bound::Included(first_topic);
             while let Some((topic, is_subscribed)) = next_topic(held, bound) {
                 let first = if topic == first_topic { first_partition } else { 0 };

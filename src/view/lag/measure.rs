@@ -12,7 +12,7 @@ use shards::Observer;
 use shards::report::positions::Positions;
 use shards::report::{Report, ReportRequest};
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 /// The maximum number of partitions, summed over all pairs of group and topic. It bounds the memory and the
@@ -34,6 +34,10 @@ struct Groups {
     /// By group and topic.
     topics: BTreeMap<(Arc<str>, Arc<str>), Position>,
     share_groups: Vec<Arc<str>>,
+    /// The groups with members, which come first at every limit.
+    running: HashSet<Arc<str>>,
+    /// The keys in `topics` of the other groups.
+    evictable: Vec<(Arc<str>, Arc<str>)>,
     partitions_count: usize,
     omitted: usize,
 }
@@ -78,6 +82,7 @@ impl Measurer {
             }
             lags.series.push(series);
         }
+        lags.series.iter_mut().for_each(|it| it.has_members = groups.running.contains(&it.group));
         Some(lags)
     }
 
@@ -115,13 +120,12 @@ impl Measurer {
 
 impl Groups {
     fn add(&mut self, slice: Positions, image: &Image) {
-        for group in slice.share_groups {
-            if group.len() <= GROUP_ID_SIZE_MAX && self.share_groups.len() < SHARE_GROUPS_COUNT_MAX {
-                self.share_groups.push(group);
-            } else {
-                self.omitted += 1;
-            }
-        }
+        self.running.extend(slice.running);
+        let count = self.share_groups.len() + slice.share_groups.len();
+        self.share_groups.extend(slice.share_groups.into_iter().filter(|it| it.len() <= GROUP_ID_SIZE_MAX));
+        self.share_groups.sort_by_key(|group| !self.running.contains(group));
+        self.share_groups.truncate(SHARE_GROUPS_COUNT_MAX);
+        self.omitted += count - self.share_groups.len();
         for mut found in slice.topics {
             let Some(topic) = image.topic_named(&found.topic) else { continue };
             found.commits.retain(|it| it.offset >= 0 && (it.topic_id.is_zero() || it.topic_id == topic.id));
@@ -129,12 +133,23 @@ impl Groups {
                 continue;
             }
             let count = topic.partitions.len();
-            let fits = found.group.len() <= GROUP_ID_SIZE_MAX
-                && self.partitions_count + count <= PARTITIONS_COUNT_MAX;
-            let position = match self.topics.entry((found.group, Arc::clone(&topic.name))) {
+            let is_running = self.running.contains(&found.group);
+            let key = (found.group, Arc::clone(&topic.name));
+            while is_running
+                && self.partitions_count + count > PARTITIONS_COUNT_MAX
+                && !self.topics.contains_key(&key)
+                && let Some(evicted) = self.evictable.pop().and_then(|key| self.topics.remove(&key))
+            {
+                self.partitions_count -= evicted.offsets.len();
+                self.omitted += 1;
+            }
+            let fits =
+                key.0.len() <= GROUP_ID_SIZE_MAX && self.partitions_count + count <= PARTITIONS_COUNT_MAX;
+            let position = match self.topics.entry(key) {
                 Entry::Occupied(entry) => entry.into_mut(),
                 Entry::Vacant(entry) if fits => {
                     self.partitions_count += count;
+                    self.evictable.extend((!is_running).then(|| entry.key().clone()));
                     entry.insert(Position { is_subscribed: found.is_subscribed, offsets: vec![None; count] })
                 }
                 Entry::Vacant(_) => {
@@ -171,5 +186,50 @@ impl Position {
     /// The partitions that count towards the lag, with their committed offsets.
     fn consumed(&self) -> impl Iterator<Item = (i32, Option<i64>)> {
         (0..).zip(self.offsets.iter().copied()).filter(|(_, offset)| self.is_subscribed || offset.is_some())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::records::Record;
+    use metadata::replay::Replay;
+    use metadata::topics::{LeaderRecovery, Partition};
+    use protocol::{LeaderEpoch, Uuid};
+    use shards::report::positions::TopicPosition;
+
+    use super::*;
+
+    #[test]
+    fn a_group_with_members_displaces_an_abandoned_one_at_the_limits_of_a_measurement() {
+        let (mut replay, topic) = (Replay::new(Image::empty()), Uuid([7; 16]));
+        let partition = Arc::new(Partition {
+            replicas: vec![BrokerId(1)],
+            directories: vec![Uuid::ZERO],
+            isr: vec![BrokerId(1)],
+            removing: Vec::new(),
+            adding: Vec::new(),
+            elr: Vec::new(),
+            last_known_elr: Vec::new(),
+            leader: BrokerId(1),
+            leader_epoch: LeaderEpoch(0),
+            partition_epoch: 0,
+            recovery: LeaderRecovery::Recovered,
+        });
+        replay.apply(&Record::Topic { name: "t".into(), id: topic }).unwrap();
+        for index in (0..500).map(PartitionIndex) {
+            replay.apply(&Record::Partition { topic, index, partition: Arc::clone(&partition) }).unwrap();
+        }
+        let mut groups = Groups::default();
+        for number in 0..1_010 {
+            let group: Arc<str> = number.to_string().into();
+            let running = Vec::from_iter((number == 1_005).then(|| group.clone()));
+            let share_groups = vec![group.clone()];
+            let topics =
+                vec![TopicPosition { group, topic: "t".into(), is_subscribed: true, commits: vec![] }];
+            groups.add(Positions { topics, share_groups, running }, replay.image());
+        }
+        assert!(groups.topics.contains_key(&("1005".into(), "t".into())));
+        assert!(groups.share_groups.contains(&"1005".into()));
+        assert_eq!((groups.topics.len(), groups.share_groups.len(), groups.omitted), (1_000, 1_000, 20));
     }
 }

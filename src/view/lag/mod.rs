@@ -45,6 +45,7 @@ pub struct Lags {
 pub struct Series {
     group: Arc<str>,
     topic: Arc<str>,
+    has_members: bool,
     /// `None` if no partition's lag is known.
     pub lag: Option<i64>,
     /// Partitions in which the group has no offset.
@@ -95,9 +96,9 @@ impl Lags {
         }
     }
 
-    /// Keeps the largest lags, which matter most for alerts.
+    /// Keeps groups with members, since an abandoned group's lag only grows, and then the largest lags.
     fn limited(mut self, series_max: usize) -> Self {
-        self.series.sort_by_key(|series| Reverse((series.lag.unwrap_or(0), series.unavailable)));
+        self.series.sort_by_key(|it| Reverse((it.has_members, it.lag.unwrap_or(0), it.unavailable)));
         self.omitted += self.series.len().saturating_sub(series_max);
         self.series.truncate(series_max);
         self.series.shrink_to_fit();
