@@ -473,6 +473,8 @@ impl Machine for Shard {
             }
         }
         self.due = due;
+        let resolved = self.node.resolve_stale();
+        self.partitions.configure(now, &mut self.node, resolved, effects);
         self.requests.connections().expire_auth(now.mono, &mut self.node, effects);
         self.links.tick(now.mono, &mut self.node, effects);
         self.deliver(now, effects);
@@ -574,5 +576,6 @@ impl Machine for Shard {
             .min(self.partitions.replication.held.deadline())
             .min(self.links.deadline())
             .min(self.requests.deadline())
+            .min(if self.node.stale_topics.is_empty() { Mono::NEVER } else { Mono(0) })
     }
 }

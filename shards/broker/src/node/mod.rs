@@ -343,6 +343,8 @@ pub struct Node {
     by_id: Map<Uuid, Arc<TopicEntry>>,
     /// The config shared by all topics without overrides, which is nearly all topics.
     plain_topic: Arc<TopicConfig>,
+    /// The topics whose entries may still have earlier defaults. The loop resolves a slice in each turn.
+    pub stale_topics: Vec<Arc<str>>,
     next_token: u64,
 }
 
@@ -396,6 +398,7 @@ impl Node {
             by_name: Map::default(),
             by_id: Map::default(),
             plain_topic,
+            stale_topics: Vec::new(),
             next_token: 0,
             identity,
         }
@@ -501,11 +504,16 @@ impl Node {
             }
         }
         if all {
-            let cluster = self.image.cluster_config().cloned().unwrap_or_default();
-            let broker = self.image.broker_config(self.identity.id).cloned().unwrap_or_default();
-            self.layers = Arc::new(Layers::resolve(&self.identity.config, &cluster, &broker));
+            let expiration_ms = |node: &Self| node.layers.settings.read::<i32>("producer.id.expiration.ms");
+            let before = (Arc::clone(&self.plain_topic), expiration_ms(self));
+            self.layers = Arc::new(Layers::of_image(&self.identity.config, &self.image));
             self.slow_request_ns = slow_request_ns(&self.layers);
             self.plain_topic = Arc::new(TopicConfig::resolve(&self.layers, &Props::new()));
+            if before != (Arc::clone(&self.plain_topic), expiration_ms(self)) {
+                self.stale_topics = self.by_name.keys().cloned().collect();
+                // The coordinators read their topics' limits in this turn.
+                self.stale_topics.sort_by_key(|name| metadata::topics::is_internal(name));
+            }
             if is_first {
                 self.configure_authentication();
             }
@@ -528,22 +536,22 @@ impl Node {
                 self.insert(entry);
             }
         }
-        let mut changed = Vec::new();
-        let names: Vec<Arc<str>> = if all {
-            self.by_name.keys().cloned().collect()
-        } else {
-            named
-                .iter()
-                .filter_map(|name| self.by_name.get_key_value(*name))
-                .map(|(name, _)| name.clone())
-                .collect()
-        };
-        for name in names {
-            let Some(old) = self.by_name.get(&name).cloned() else { continue };
-            let entry = self.entry(&name, old.id, old.partitions);
-            changed.push(self.insert(entry));
+        if !self.stale_topics.is_empty() {
+            // A smaller ISR must be measured against the new `min.insync.replicas`.
+            named.extend(delta.topics.iter().map(|topic| &*topic.topic.name));
         }
-        changed
+        self.resolve_stale().into_iter().chain(named.iter().filter_map(|name| self.resolve(name))).collect()
+    }
+
+    /// Applies changed defaults to the next 20 topics, which takes up to half a millisecond, and returns them.
+    pub fn resolve_stale(&mut self) -> Vec<Arc<TopicEntry>> {
+        let slice = self.stale_topics.split_off(self.stale_topics.len().saturating_sub(20));
+        slice.iter().filter_map(|name| self.resolve(name)).collect()
+    }
+
+    fn resolve(&mut self, name: &str) -> Option<Arc<TopicEntry>> {
+        let old = self.by_name.get(name)?;
+        Some(self.insert(self.entry(&old.name, old.id, old.partitions)))
     }
 
     fn is_of_this_broker(&self, resource: &Resource) -> bool {

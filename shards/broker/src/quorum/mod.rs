@@ -628,6 +628,7 @@ impl Machine for Quorum {
     }
 
     fn tick(&mut self, now: Now, effects: &mut Effects) {
+        self.node.resolve_stale();
         if !self.started {
             if self.find_at <= now.mono && !self.stopping {
                 self.find(now, effects);
@@ -713,7 +714,7 @@ impl Machine for Quorum {
 
 impl Quorum {
     fn own_deadline(&self) -> Mono {
-        if !self.ready.is_empty() {
+        if !self.ready.is_empty() || !self.node.stale_topics.is_empty() {
             return Mono(0);
         }
         if !self.started {

@@ -245,7 +245,7 @@ fn a_session_of_1000_partitions_takes_at_most_1_2_times_the_instructions_of_10()
 }
 
 /// Tells callgrind to instrument this process from now on.
-fn start_counting() {
+pub fn start_counting() {
     let pid = format!("--pid={}", std::process::id());
     let arguments = [&pid, "--max-invoke-ms=0", "instrumentation", "on"];
     let mut vgdb = Command::new("vgdb").args(arguments).spawn().expect("valgrind includes vgdb");

@@ -23,6 +23,7 @@ mod log_dir_moves;
 mod maintenance;
 mod malformed_requests;
 mod metadata;
+mod metadata_cost;
 mod modern_groups;
 mod offsets;
 mod partition_deletion;

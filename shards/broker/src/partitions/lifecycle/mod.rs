@@ -37,8 +37,8 @@ use crate::messages::effect::Effects;
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::mesh::{Mesh, MetadataUpdate};
 use crate::messages::partition::{PartitionChange, ShardResponse};
-use crate::node::Node;
 use crate::node::found::FoundDir;
+use crate::node::{Node, TopicEntry};
 use crate::partitions::Partitions;
 use crate::partitions::assignment::Assignment;
 use crate::partitions::maintenance::Schedule;
@@ -157,31 +157,7 @@ impl Partitions {
             self.replication.throttles.configure(now.mono, node);
         }
         // Configs first: a smaller ISR is measured against the `min.insync.replicas` that comes with it.
-        for entry in changed {
-            for partition in 0..entry.partitions {
-                let key = PartitionKey { topic: entry.id, partition: PartitionIndex(partition) };
-                if let Some(partition) = self.get(key) {
-                    partition.config = Arc::clone(&entry.config);
-                    let was_tiered = partition.log.config().tiering.is_some();
-                    partition.log.set_config(super::log_config(&entry, node));
-                    let is_switched = was_tiered != partition.log.config().tiering.is_some();
-                    if partition.assignment.replica_count > 1 && is_wanted(node, key) {
-                        // `min.insync.replicas` or the throttled replicas may have changed.
-                        self.apply_role(now, node, key, effects);
-                    }
-                    if is_switched {
-                        if let Some(remote) = self.remote_logs.get_mut(&key) {
-                            remote.on_tiering_switched();
-                        }
-                        // Tiering was enabled or disabled: the log start offset must be checkpointed, or
-                        // advanced to the local log start offset.
-                        self.settle_leader(now, node, key);
-                        self.work(node, key, effects);
-                    }
-                }
-                Schedule::mark_unsynced(self, key);
-            }
-        }
+        self.configure(now, node, changed, effects);
         for topic in &published.delta.topics {
             for change in &topic.partitions {
                 let key = PartitionKey { topic: topic.topic.id, partition: change.key };
@@ -235,6 +211,34 @@ impl Partitions {
         self.open_next(now, node, effects);
         self.maybe_report_opened(node);
         Moves::on_metadata(self, now, node, effects);
+    }
+
+    pub fn configure(&mut self, now: Now, node: &mut Node, new: Vec<Arc<TopicEntry>>, effects: &mut Effects) {
+        for entry in new {
+            for partition in 0..entry.partitions {
+                let key = PartitionKey { topic: entry.id, partition: PartitionIndex(partition) };
+                if let Some(partition) = self.get(key) {
+                    partition.config = Arc::clone(&entry.config);
+                    let was_tiered = partition.log.config().tiering.is_some();
+                    partition.log.set_config(super::log_config(&entry, node));
+                    let is_switched = was_tiered != partition.log.config().tiering.is_some();
+                    if partition.assignment.replica_count > 1 && is_wanted(node, key) {
+                        // `min.insync.replicas` or the throttled replicas may have changed.
+                        self.apply_role(now, node, key, effects);
+                    }
+                    if is_switched {
+                        if let Some(remote) = self.remote_logs.get_mut(&key) {
+                            remote.on_tiering_switched();
+                        }
+                        // Tiering was enabled or disabled: the log start offset must be checkpointed, or
+                        // advanced to the local log start offset.
+                        self.settle_leader(now, node, key);
+                        self.work(node, key, effects);
+                    }
+                }
+                Schedule::mark_unsynced(self, key);
+            }
+        }
     }
 
     pub(super) fn enter(&mut self, key: PartitionKey, topic: Arc<str>) {
