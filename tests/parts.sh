@@ -20,7 +20,7 @@ LONG_ONLY="strimzi prometheus jmx quotas suites kafka-tests appliance bench memo
 SYSTEM_PARTS=$(awk '/^[a-z]/ && $1 != "skip" && $1 != "xfail" && !seen[$1]++ { print "system:" $1 }' tests/system/methods.txt)
 # These judge rates or pauses, so they run last and alone. So do the takeovers: a Kafka node that stops while it is
 # short of CPU fences producers, also in a cluster without Corelog (`compat cluster roll-kafka`).
-NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off cluster:duplicates cluster:slow-requests
+NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off cluster:duplicates cluster:routine cluster:slow-requests
   cluster:takeover cluster:takeover-4.0 cluster:takeover-3.9 cluster:takeover-secured it:saturation it:slow-requests it:uptime $SYSTEM_PARTS"
 # The long parts that a release must pass, as patterns: about six hours. The simulator, crashes, upgrades and takeovers
 # are here whole, and Kafka's suites as a sample. The others repeat these, or test what seldom changes.
@@ -72,7 +72,7 @@ long_parts() {
     kafka-tests:{own-cluster,tiered} kafka-tests:own-{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl-{1..3}} \
     kafka-tests:own-{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
     cluster:{moves,moves-mixed,resize,resize-kafka,resize-mixed,skew,skew-kafka,slow-requests} \
-    cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,on-off,duplicates,groups,tiered} \
+    cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,on-off,duplicates,routine,groups,tiered} \
     soak:{cluster,healthy} \
     it:{group-crash,accidents,budgets,faults,kills-1,kills-2,kills-far,saturation,queue,balancing,glommio,limits,slow-requests,uptime} \
     year:{test,sim,it} \
@@ -376,6 +376,7 @@ long_part() {
       count ON_OFF_SEED 1 2; count ON_OFF_SEEDS 1 4; compat cluster on-off;;
     cluster:slow-requests) need_mounts; CLUSTER_FULL=1 it --test cluster planted_causes:: -- --nocapture && compat cluster slow-requests --full;;
     cluster:duplicates) count DUPLICATES_SEED 1 2; count DUPLICATES_RUNS 3 8; compat cluster duplicates;;
+    cluster:routine) need node npm go; count ROUTINE_KAFKA_RUNS 3 3; compat cluster routine;;
     cluster:groups) compat share-streams mixed;;
     cluster:tiered) compat tiered mixed;;
     cluster:moves*) compat tiered "$2";;

@@ -37,7 +37,8 @@
 //!   compat cluster  three brokers under real clients while nodes are killed; with `--full` mixed with Apache
 //!                   Kafka's, and taken over from them; `cluster upgrade` from the previous release and back;
 //!                   `cluster on-off` under the same faults with the watchdog on and off; needs root;
-//!                   `cluster duplicates` counts duplicated and failed records beside Kafka
+//!                   `cluster duplicates` counts duplicated and failed records beside Kafka;
+//!                   `cluster routine` counts the errors and hangs of applications beside Kafka
 //!   compat soak     real clients on three nodes, through every kind of fault; `soak healthy`
 //!                   at saturation without faults
 //!   compat secured  a node of Apache Kafka and one of ours with TLS, SCRAM and ACLs, under Java and
@@ -140,6 +141,7 @@ fn main() -> ExitCode {
         ["cluster", "failover"] => cluster::failover::run(),
         ["cluster", "duplicates"] => cluster::duplicates::run(),
         ["cluster", "on-off"] => cluster::on_off::run(),
+        ["cluster", "routine"] => cluster::routine::run(),
         ["cluster", "skew"] => cluster::skew::run(host::Broker::Corelog),
         ["cluster", "skew-kafka"] => cluster::skew::run(host::Broker::KAFKA),
         ["cluster", "slow-requests"] => cluster::slow_requests::run(),

@@ -27,6 +27,7 @@ mod keyed;
 pub mod on_off;
 mod repair;
 mod resize;
+pub mod routine;
 mod security;
 pub mod skew;
 pub mod slow_requests;

@@ -1,0 +1,128 @@
+//! Counts what the applications of one run have seen, and compares Corelog's run with Kafka's.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use super::applications::{Application, Role};
+
+/// Longer than the libraries' backoffs, and shorter than their request timeouts of 30 s.
+pub const STALL: Duration = Duration::from_secs(20);
+/// Longer than a group's session timeout of 45 s. A hang also counts as a stall.
+pub const HANG: Duration = Duration::from_secs(60);
+
+/// The library, the role, and the kind of error or the length of a gap in the progress.
+type Key = (&'static str, Role, String);
+
+#[derive(Debug, Default)]
+struct Occurrences {
+    /// Errors are counted one by one. Stalls and hangs count once for each application.
+    count: usize,
+    steps: BTreeSet<&'static str>,
+    first: String,
+}
+
+#[derive(Debug, Default)]
+pub struct Counts(BTreeMap<Key, Occurrences>);
+
+impl Counts {
+    /// `steps` has the start of each step. Errors before the first step do not count.
+    pub fn of(applications: &[Application], steps: &[(Instant, &'static str)], now: Instant) -> Self {
+        let mut counts = Self::default();
+        let step_at = |at| steps.iter().rfind(|(start, _)| *start <= at).map(|(_, step)| *step);
+        for application in applications {
+            let mut add = |kind: String, step, text: String| {
+                let it = counts.0.entry((application.library, application.role, kind)).or_default();
+                if it.count == 0 {
+                    it.first = text;
+                }
+                it.count += 1;
+                it.steps.insert(step);
+            };
+            for error in &application.errors {
+                step_at(error.at)
+                    .into_iter()
+                    .for_each(|step| add(error.kind.clone(), step, error.text.clone()));
+            }
+            for limit in [STALL, HANG] {
+                let mut gaps = application.gaps(now).filter(|(_, length)| *length >= limit);
+                // The step that caused a gap may have begun just after the last progress.
+                let first = gaps.find_map(|(start, length)| Some((step_at(start + STALL / 10)?, length)));
+                if let Some((step, length)) = first {
+                    add(format!("no progress for {limit:?}"), step, format!("for {length:.0?}"));
+                }
+            }
+        }
+        counts
+    }
+
+    /// Describes each kind that none of the `others` has.
+    pub fn missing_from(&self, others: &[Self]) -> Vec<String> {
+        let missing = self.0.iter().filter(|(key, _)| others.iter().all(|other| !other.0.contains_key(key)));
+        let describe = |((library, role, kind), it): (&Key, &Occurrences)| {
+            format!("{library} {role:?}: {kind}, {} times in {:?}, first: {}", it.count, it.steps, it.first)
+        };
+        missing.map(describe).collect()
+    }
+
+    /// Prints a row for each kind, with a count for each of Kafka's runs.
+    pub fn print_beside(&self, kafka: &[Self]) {
+        println!("{:<13} {:<12} {:>7} {:>10}  kind", "library", "role", "Corelog", "Kafka");
+        let keys = BTreeSet::from_iter(kafka.iter().chain([self]).flat_map(|counts| counts.0.keys()));
+        for key @ (library, role, kind) in keys {
+            let count = |counts: &Self| counts.0.get(key).map_or(0, |it| it.count).to_string();
+            let theirs = Vec::from_iter(kafka.iter().map(count)).join(", ");
+            println!("{library:<13} {:<12} {:>7} {theirs:>10}  {kind}", format!("{role:?}"), count(self));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::applications::Error;
+    use super::*;
+
+    /// A run of 100 s whose first step begins at 30 s.
+    fn run(role: Role, progress_s: &[u64], errors: &[(u64, &str)]) -> Counts {
+        let start = Instant::now();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let mut application = Application::new("java", role, at(if role.is_new() { 30 } else { 0 }));
+        application.progress.extend(progress_s.iter().map(|seconds| at(*seconds)));
+        for (seconds, kind) in errors {
+            application.errors.push(Error {
+                at: at(*seconds),
+                kind: (*kind).to_owned(),
+                text: String::new(),
+            });
+        }
+        Counts::of(&[application], &[(at(30), "step")], at(100))
+    }
+
+    const STEADY: [u64; 5] = [29, 45, 60, 75, 90];
+
+    fn kinds(counts: &Counts) -> Vec<&str> {
+        counts.0.keys().map(|(.., kind)| kind.as_str()).collect()
+    }
+
+    #[test]
+    fn errors_and_gaps_count_from_the_first_step() {
+        assert_eq!(kinds(&run(Role::Copier, &STEADY, &[(5, "early"), (40, "late")])), ["late"]);
+        assert_eq!(kinds(&run(Role::Copier, &[29, 55, 70, 85], &[])), ["no progress for 20s"]);
+        assert_eq!(kinds(&run(Role::Copier, &[29, 35], &[])), ["no progress for 20s", "no progress for 60s"]);
+    }
+
+    #[test]
+    fn a_new_client_needs_only_its_first_progress() {
+        assert!(kinds(&run(Role::NewProducer, &[31], &[])).is_empty());
+        assert_eq!(kinds(&run(Role::NewProducer, &[60], &[])), ["no progress for 20s"]);
+    }
+
+    #[test]
+    fn a_kind_is_excused_only_by_the_same_kind_in_the_same_role() {
+        let ours = run(Role::Copier, &STEADY, &[(40, "a"), (50, "a")]);
+        let mut kafka =
+            vec![run(Role::Copier, &STEADY, &[(40, "b")]), run(Role::Producer, &STEADY, &[(40, "a")])];
+        assert_eq!(ours.missing_from(&kafka).len(), 1);
+        kafka.push(run(Role::Copier, &STEADY, &[(90, "a")]));
+        assert!(ours.missing_from(&kafka).is_empty());
+    }
+}
