@@ -16,6 +16,8 @@ pub const FAST_HEARTBEATS_FEATURE: &str = "corelog.fast.heartbeats";
 /// Heartbeats that are at most this far apart are fast.
 pub const HEARTBEAT_GAP_MS_MAX: i64 = 250;
 pub const SHORT_SESSION_MS: i64 = 750;
+/// How long a stopping broker stays after its handover: Kafka's default heartbeat interval.
+pub const GRACE_PERIOD_MS_MAX: i64 = 2_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Failover {

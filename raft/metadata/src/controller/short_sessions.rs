@@ -4,8 +4,8 @@
 //! Invariants:
 //! - A broker gets a short session only after a series of fast heartbeats, in one incarnation and at this
 //!   controller. The exception is the silent previous leader, if its registration says that it sends them.
-//! - It ends with the handover of a controlled shutdown, after which the broker pauses its heartbeats.
-//! - A short session does not run while its broker waits for this controller's response.
+//! - A short session does not run while its broker waits for this controller's response. In a controlled
+//!   shutdown it is longer by the grace period, during which the broker sends no heartbeat.
 //! - All start over when this controller was paused, or when most brokers are silent at once: then the
 //!   controller is more likely cut off than they are.
 
@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use protocol::{BrokerId, Mono, Offset};
 
 use super::Request;
-use crate::config::failover::{FAST_HEARTBEATS_FEATURE, HEARTBEAT_GAP_MS_MAX};
+use crate::config::failover::{FAST_HEARTBEATS_FEATURE, GRACE_PERIOD_MS_MAX, HEARTBEAT_GAP_MS_MAX};
 use crate::image::Image;
 use crate::records::Record;
 
@@ -26,7 +26,7 @@ const PAUSE_MS: i64 = 100;
 
 pub(super) struct ShortSessions {
     timeout_ms: i64,
-    /// Only active brokers.
+    /// Only unfenced brokers.
     brokers: BTreeMap<BrokerId, Heartbeats>,
     /// The offset of the last change to a broker. Brokers of any timing heartbeat early until they have it.
     changed_offset: Offset,
@@ -39,6 +39,7 @@ struct Heartbeats {
     last: Option<(Mono, Offset)>,
     fast_count: u8,
     silent_since: Mono,
+    grace_ms: i64,
     /// The broker's response waits until this end offset is committed.
     pending_end: Option<Offset>,
 }
@@ -63,7 +64,8 @@ impl ShortSessions {
     /// Returns the brokers whose short sessions have ended.
     pub(super) fn expire(&mut self, now: Mono, image: &Image) -> Vec<BrokerId> {
         self.check_at = now.after_ms(CHECK_INTERVAL_MS);
-        if 2 * self.silent_for(self.timeout_ms / 2, now).count() > image.alive_brokers().count() {
+        let silent = self.silent_for(self.timeout_ms / 2, now).filter(|id| self.brokers[id].grace_ms == 0);
+        if 2 * silent.count() > image.brokers.values().filter(|broker| broker.is_active()).count() {
             self.restart(now);
         }
         let expired: Vec<BrokerId> = self.silent_for(self.timeout_ms, now).collect();
@@ -85,19 +87,16 @@ impl ShortSessions {
             Request::AssignReplicasToDirs(it) => (it.broker_id, it.broker_epoch, None),
             _ => return,
         };
-        if image
-            .brokers
-            .get(&BrokerId(id))
-            .is_none_or(|broker| !broker.is_active() || broker.epoch.0 != epoch)
-        {
-            return;
-        }
+        let registration = image.brokers.get(&BrokerId(id)).filter(|it| !it.fenced && it.epoch.0 == epoch);
+        let Some(registration) = registration else { return };
         let broker = self.brokers.entry(BrokerId(id)).or_default();
         (broker.silent_since, broker.pending_end) = (now, pending_end);
+        broker.grace_ms = if registration.in_controlled_shutdown { GRACE_PERIOD_MS_MAX } else { 0 };
         let Some(offset) = offset else { return };
+        let is_leaving = matches!(request, Request::BrokerHeartbeat(it) if it.want_shut_down);
         broker.fast_count = match broker.last.replace((now, Offset(offset))) {
             Some(_) if broker.fast_count == FAST_HEARTBEATS_COUNT => FAST_HEARTBEATS_COUNT,
-            Some((at, offset)) if now <= at.after_ms(HEARTBEAT_GAP_MS_MAX) => {
+            Some((at, offset)) if now <= at.after_ms(HEARTBEAT_GAP_MS_MAX) && !is_leaving => {
                 broker.fast_count + u8::from(offset >= self.changed_offset)
             }
             _ => 0,
@@ -111,7 +110,7 @@ impl ShortSessions {
             Record::RegisterBroker(_) | Record::BrokerChange(_) | Record::UnregisterBroker { .. }
         ) {
             self.changed_offset = offset;
-            self.brokers.retain(|id, _| image.brokers.get(id).is_some_and(|broker| broker.is_active()));
+            self.brokers.retain(|id, _| image.brokers.get(id).is_some_and(|broker| !broker.fenced));
         }
     }
 
@@ -144,6 +143,7 @@ impl ShortSessions {
 
     fn running(&self) -> impl Iterator<Item = (BrokerId, Mono)> {
         let is_running = |it: &Heartbeats| it.fast_count == FAST_HEARTBEATS_COUNT && it.pending_end.is_none();
-        self.brokers.iter().filter(move |(_, it)| is_running(it)).map(|(id, it)| (*id, it.silent_since))
+        let running = self.brokers.iter().filter(move |(_, it)| is_running(it));
+        running.map(|(id, it)| (*id, it.silent_since.after_ms(it.grace_ms)))
     }
 }

@@ -12,14 +12,13 @@
 
 use std::collections::BTreeMap;
 
+use metadata::config::failover::GRACE_PERIOD_MS_MAX;
 use metadata::config::static_config::StaticConfig;
 use metadata::delta::Delta;
 use protocol::{BrokerId, Mono, Offset};
 
 use crate::node::Node;
 
-/// Kafka's default heartbeat interval.
-const PERIOD_MS_MAX: i64 = 2_000;
 /// A period ends so long before a timeout, to leave time for a heartbeat.
 const MARGIN_MS_MAX: i64 = 500;
 
@@ -61,7 +60,7 @@ impl GracePeriods {
 /// The interval that `corelog.failover=fast` chooses says nothing of clients, so only the operator's counts.
 fn period_ms(config: &StaticConfig, is_own: bool) -> i64 {
     let within = |timeout_ms: i64| timeout_ms - (timeout_ms / 2).min(MARGIN_MS_MAX);
-    let mut period_ms = PERIOD_MS_MAX.min(within(config.own.shutdown_timeout_ms));
+    let mut period_ms = GRACE_PERIOD_MS_MAX.min(within(config.own.shutdown_timeout_ms));
     if config.originals().contains_key("broker.heartbeat.interval.ms") {
         period_ms = period_ms.min(config.fixed.broker_heartbeat_interval_ms.into());
     }

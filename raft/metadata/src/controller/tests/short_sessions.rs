@@ -81,3 +81,27 @@ fn a_short_session_stands_still_while_the_heartbeat_waits_for_a_commit() {
     assert_eq!(s.committed().beat(&[1, 2], 700).fenced_ids(), [4]);
     assert_eq!(s.beat(&[1, 2], 100).fenced_ids(), [3, 4]);
 }
+
+/// Broker 3 has handed its partition over, and pauses its heartbeats.
+fn in_a_grace_period() -> Script {
+    let mut s = Script::with_short_sessions();
+    s.create(&[topic("t", 3, 3)]).committed();
+    s.beat(&[1, 2, 3], 1_000).heartbeat(3, |it| it.want_shut_down = true).committed();
+    assert!(s.log.image().brokers.get(&BrokerId(3)).is_some_and(|it| it.in_controlled_shutdown));
+    s
+}
+
+#[test]
+fn the_short_session_of_a_stopping_broker_is_longer_by_its_grace_period() {
+    let mut s = in_a_grace_period();
+    assert_eq!(s.beat(&[1, 2], 2_700).fenced_ids(), NONE);
+    assert_eq!(s.beat(&[1, 2], 100).fenced_ids(), [3]);
+}
+
+#[test]
+fn a_stopping_broker_does_not_hide_that_the_controller_is_cut_off() {
+    let mut s = in_a_grace_period();
+    s.heartbeat(2, |it| it.want_shut_down = true).committed();
+    assert_eq!(s.beat(&[], 1_500).fenced_ids(), NONE);
+    assert_eq!(s.beat(&[1], 3_000).fenced_ids(), [2, 3]);
+}
