@@ -94,9 +94,8 @@ pub struct Lifecycle {
     /// The count of shards that have opened all logs of the first image.
     open_cores: u16,
     open_partitions: u32,
-    disconnected_cores: u16,
-    closed_cores: u16,
-    marked_cores: u16,
+    /// Replies of the shards to the steps of the shutdown. All reply to one step before the next begins.
+    replies_count: u32,
     failed_dirs: BTreeSet<u16>,
     /// The count of failed log dirs in the last heartbeat.
     failed_dirs_sent_count: usize,
@@ -106,7 +105,6 @@ pub struct Lifecycle {
     /// When a controlled shutdown gives up waiting for the controller.
     leave_by: Mono,
     grace: grace::GracePeriods,
-    has_reported_ready: bool,
     /// While the ports listen: until when. `NEVER` once the broker is ready.
     listens_until: Option<Mono>,
     /// The last logged error, so that a repeat is not logged.
@@ -138,15 +136,12 @@ impl Lifecycle {
             next: Mono(0),
             open_cores: 0,
             open_partitions: 0,
-            disconnected_cores: 0,
-            closed_cores: 0,
-            marked_cores: 0,
+            replies_count: 0,
             failed_dirs: BTreeSet::new(),
             failed_dirs_sent_count: 0,
             report_by: Mono::NEVER,
             leave_by: Mono::NEVER,
             grace: grace::GracePeriods::default(),
-            has_reported_ready: false,
             listens_until: None,
             last_error: None,
             silent_from: Mono::NEVER,
@@ -170,7 +165,7 @@ impl Lifecycle {
     }
 
     fn is_watching(&self) -> bool {
-        self.has_reported_ready && !matches!(self.state, State::Closing | State::Stopped)
+        self.listens_until == Some(Mono::NEVER)
     }
 
     /// No request is due while one is in flight, or a slow controller would make the core spin.
@@ -228,9 +223,9 @@ impl Lifecycle {
             }
             Event::Mesh { message, .. } => match message {
                 Mesh::LogsOpened(count) => self.on_logs_opened(now, count, effects),
-                Mesh::ConnectionsClosed => self.on_connections_closed(node),
-                Mesh::LogsClosed => self.on_logs_closed(node),
-                Mesh::DirsClosed => self.on_dirs_closed(node),
+                Mesh::ConnectionsClosed if self.is_last_reply() => self.broadcast(node, || Mesh::CloseLogs),
+                Mesh::LogsClosed if self.is_last_reply() => self.on_logs_closed(node),
+                Mesh::DirsClosed if self.is_last_reply() => self.stop_all(node),
                 Mesh::ReplicaPlaced(key, dir) => self.assignments.on_replica_placed(key, dir),
                 Mesh::DirFailed(dir) => {
                     node.dirs.fail(dir);
@@ -548,8 +543,7 @@ impl Lifecycle {
         match self.state {
             State::Fenced if !response.is_fenced && is_listed => {
                 self.state = State::Running;
-                if !self.has_reported_ready {
-                    self.has_reported_ready = true;
+                if !self.is_watching() {
                     self.listen(Some(Mono::NEVER), effects);
                     effects.push(Effect::Ready);
                 }
@@ -615,7 +609,7 @@ impl Lifecycle {
     }
 
     fn maybe_listen_early(&mut self, now: Now, effects: &mut Effects) {
-        if self.open_cores == self.identity.shards && !self.has_reported_ready {
+        if self.open_cores == self.identity.shards && !self.is_watching() {
             self.listen(Some(now.mono.after_ms(EARLY_LISTEN_MS)), effects);
         }
     }
@@ -668,6 +662,8 @@ impl Lifecycle {
         }
     }
 
+    /// All connections close before any log, or a fetch would get NOT_LEADER_OR_FOLLOWER. KafkaJS then
+    /// rejoins its group, whereas after a disconnect it only refreshes its metadata.
     fn close(&mut self, node: &mut Node, effects: &mut Effects) {
         self.watchdog.iter().for_each(|watchdog| watchdog.on_closing(node, effects));
         self.state = State::Closing;
@@ -675,13 +671,9 @@ impl Lifecycle {
         self.broadcast(node, || Mesh::CloseConnections);
     }
 
-    /// No log closes earlier, or a fetch on another shard would get NOT_LEADER_OR_FOLLOWER. KafkaJS then
-    /// rejoins its group, whereas after a disconnect it only refreshes its metadata.
-    fn on_connections_closed(&mut self, node: &mut Node) {
-        self.disconnected_cores += 1;
-        if self.disconnected_cores == self.identity.shards {
-            self.broadcast(node, || Mesh::CloseLogs);
-        }
+    fn is_last_reply(&mut self) -> bool {
+        self.replies_count += 1;
+        self.replies_count.is_multiple_of(self.identity.shards.into())
     }
 
     fn broadcast(&self, node: &mut Node, message: impl Fn() -> Mesh) {
@@ -694,23 +686,11 @@ impl Lifecycle {
     /// last run left them, so a shutdown during startup writes markers only if the log dirs were clean and
     /// the broker epoch has changed.
     fn on_logs_closed(&mut self, node: &mut Node) {
-        self.closed_cores += 1;
-        if self.closed_cores < self.identity.shards {
-            return;
-        }
         let were_clean = self.identity.dirs.iter().all(|dir| dir.clean || dir.is_lost());
         if self.open_cores == self.identity.shards || (were_clean && node.broker_epoch != BrokerEpoch::NONE) {
             let epoch = node.broker_epoch;
             self.broadcast(node, || Mesh::CloseDirs(epoch));
         } else {
-            self.stop_all(node);
-        }
-    }
-
-    /// Stops all cores once every shard has written its clean shutdown markers.
-    fn on_dirs_closed(&mut self, node: &mut Node) {
-        self.marked_cores += 1;
-        if self.marked_cores == self.identity.shards {
             self.stop_all(node);
         }
     }
