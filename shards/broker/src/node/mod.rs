@@ -343,7 +343,7 @@ pub struct Node {
     by_id: Map<Uuid, Arc<TopicEntry>>,
     /// The config shared by all topics without overrides, which is nearly all topics.
     plain_topic: Arc<TopicConfig>,
-    /// The topics whose entries may still have earlier defaults. The loop resolves a slice in each turn.
+    /// The topics whose entries may still have earlier defaults. The loop resolves a slice in each pass.
     pub stale_topics: Vec<Arc<str>>,
     next_token: u64,
 }
@@ -543,9 +543,9 @@ impl Node {
         self.resolve_stale().into_iter().chain(named.iter().filter_map(|name| self.resolve(name))).collect()
     }
 
-    /// Applies changed defaults to the next 20 topics, which takes up to half a millisecond, and returns them.
+    /// Applies changed defaults to the next three topics, and returns them. A turn has eight such passes.
     pub fn resolve_stale(&mut self) -> Vec<Arc<TopicEntry>> {
-        let slice = self.stale_topics.split_off(self.stale_topics.len().saturating_sub(20));
+        let slice = self.stale_topics.split_off(self.stale_topics.len().saturating_sub(3));
         slice.iter().filter_map(|name| self.resolve(name)).collect()
     }
 

@@ -126,9 +126,10 @@ fn produce(number: u32, acks: i16) -> ProduceRequest<'static> {
 #[test]
 fn a_changed_topic_default_reaches_every_topic_over_several_turns() {
     let mut rig = with_topics(200);
-    let before = rig.running().turns;
     rig.apply(&[config(Resource::cluster(), "message.max.bytes", "500"), Record::RemoveTopic { id: id(0) }]);
-    assert!(rig.running().turns - before >= 9, "{} turns", rig.running().turns - before);
+    let before = rig.running().turns;
+    rig.pass(20);
+    assert!(rig.running().turns - before >= 6, "{} more turns", rig.running().turns - before);
     for number in 1..200 {
         let response = rig.request(9, &produce(number, 1));
         assert_eq!(
