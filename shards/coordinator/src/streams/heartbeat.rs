@@ -206,7 +206,9 @@ fn choose_topology(group: &Group, request: &Request) -> Result<Arc<Topology>, Re
         (None, None) => Err(Rejection::unknown_member(&request.group_id, &request.member_id)),
         (Some(own), Some(sent))
             if sent.epoch > own.epoch
-                || sent.epoch == own.epoch && topology::unordered(&sent) != topology::unordered(own) =>
+                || sent.epoch == own.epoch
+                    && sent != **own
+                    && topology::unordered(&sent) != topology::unordered(own) =>
         {
             Err(Rejection::invalid("Topology updates are not supported yet."))
         }

@@ -118,13 +118,11 @@ pub(super) fn unordered(topology: &Topology) -> Vec<impl PartialEq> {
                 (&it.name, it.partitions, it.replication_factor, configs)
             }))
         });
-        // An index becomes the rank of its topic's name, since many groups may repeat one long name.
-        let ordered = Vec::from_iter(BTreeSet::from_iter(inputs(it)));
-        let ranks = Vec::from_iter(inputs(it).map(|name| ordered.binary_search(&name)));
-        let (sources, internal) = ranks.split_at(it.source_topics.len());
+        let source = |at: &i16| it.source_topics.get(*at as usize);
+        let internal = |at: &i16| it.repartition_source_topics.get(*at as usize).map(|it| &it.name);
         let groups = BTreeSet::from_iter(it.copartition_groups.iter().map(|it| {
-            let lists = [(&it.source_topics, sources), (&it.repartition_source_topics, internal)];
-            lists.map(|(list, of)| BTreeSet::from_iter(list.iter().map(|at| of.get(*at as usize).copied())))
+            let sources = BTreeSet::from_iter(it.source_topics.iter().map(source));
+            (sources, BTreeSet::from_iter(it.repartition_source_topics.iter().map(internal)))
         }));
         (&it.subtopology_id, names, infos, groups)
     }))
