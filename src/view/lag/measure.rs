@@ -72,6 +72,7 @@ impl Measurer {
         for ((group, topic), position) in groups.topics {
             let uncommitted = position.offsets.iter().filter(|offset| offset.is_none()).count() as i64;
             let mut series = Series { group, topic: Arc::clone(&topic), uncommitted, ..Series::default() };
+            series.is_unsubscribed = !position.is_subscribed;
             for (partition, offset) in position.consumed() {
                 let bounds = bounds.get(&(Arc::clone(&topic), partition));
                 let lag = bounds.and_then(|it| Some(it.end? - offset.or(it.start)?));
@@ -120,7 +121,7 @@ impl Measurer {
 
 impl Groups {
     fn add(&mut self, slice: Positions, image: &Image) {
-        self.running.extend(slice.running);
+        self.running.extend(slice.running.into_iter().filter(|it| it.len() <= GROUP_ID_SIZE_MAX));
         let count = self.share_groups.len() + slice.share_groups.len();
         self.share_groups.extend(slice.share_groups.into_iter().filter(|it| it.len() <= GROUP_ID_SIZE_MAX));
         self.share_groups.sort_by_key(|group| !self.running.contains(group));

@@ -46,6 +46,7 @@ pub struct Series {
     group: Arc<str>,
     topic: Arc<str>,
     has_members: bool,
+    is_unsubscribed: bool,
     /// `None` if no partition's lag is known.
     pub lag: Option<i64>,
     /// Partitions in which the group has no offset.
@@ -96,9 +97,13 @@ impl Lags {
         }
     }
 
-    /// Keeps groups with members, since an abandoned group's lag only grows, and then the largest lags.
+    /// Prefers what members read, since an abandoned group's lag only grows. A tenth is kept for the largest
+    /// lags, such as that of a group whose last member has crashed.
     fn limited(mut self, series_max: usize) -> Self {
-        self.series.sort_by_key(|it| Reverse((it.has_members, it.lag.unwrap_or(0), it.unavailable)));
+        self.series.sort_by_key(|it| Reverse((it.lag.unwrap_or(0), it.unavailable)));
+        let reserved_count = self.series.len().min(series_max / 10);
+        self.series[reserved_count..]
+            .sort_by_key(|it| (!it.has_members, it.has_members && it.is_unsubscribed));
         self.omitted += self.series.len().saturating_sub(series_max);
         self.series.truncate(series_max);
         self.series.shrink_to_fit();
@@ -112,5 +117,28 @@ impl Series {
             Some(lag) => self.lag = Some(self.lag.unwrap_or(0).saturating_add(lag.max(0))),
             None => self.unavailable += 1,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_limit_keeps_the_largest_lags_and_then_what_members_read() {
+        let kinds = [("read", 0, true, false), ("left", 50, true, true), ("crashed", 70, false, true)];
+        let all = kinds.into_iter().flat_map(|(group, lag, has_members, is_unsubscribed)| {
+            let group = Arc::<str>::from(group);
+            let series = move |_| Series {
+                group: Arc::clone(&group),
+                lag: Some(lag),
+                has_members,
+                is_unsubscribed,
+                ..Series::default()
+            };
+            (0..16).map(series)
+        });
+        let kept = Lags { series: all.collect(), omitted: 0 }.limited(20).series;
+        assert_eq!(kinds.map(|(group, ..)| kept.iter().filter(|it| &*it.group == group).count()), [16, 2, 2]);
     }
 }

@@ -98,6 +98,8 @@ fn groups_with_members_are_reported_before_larger_lags_of_abandoned_groups() {
         ("corelog.metrics.lag.series.max", "3"),
         ("offsets.topic.num.partitions", "1"),
         ("share.coordinator.state.topic.num.partitions", "1"),
+        ("share.coordinator.state.topic.replication.factor", "1"),
+        ("share.coordinator.state.topic.min.isr", "1"),
         ("group.initial.rebalance.delay.ms", "0"),
     ];
     let (node, admin) = Node::with_admin("abandoned", &settings);
