@@ -84,7 +84,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                     account.is_peer = is_follower;
                 }
             }
-            Effect::SetLink { conn, peer, is_corelog } => self.sockets.set_link(conn, peer, is_corelog, now),
+            Effect::SetLink { conn, peer } => self.sockets.set_link(conn, peer),
             Effect::DeferReading { conn } => self.sockets.defer_reading(conn),
             Effect::SetReading { conn, on } => self.sockets.set_reading(conn, on),
             Effect::Append { token, file, position, buffers, is_bulk } => {

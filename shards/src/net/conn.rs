@@ -48,8 +48,6 @@ pub enum Ended {
     /// It has not read its responses.
     Unread,
     Evicted,
-    /// A follower needs a connection with a longer retransmission timeout.
-    SlowStarts,
     ListenerRemoved,
     Unwatched,
 }
@@ -89,9 +87,6 @@ impl Ended {
             Self::Waiting => "its requests have waited for long, and queued.max.request.bytes is used up",
             Self::Unread => "the client does not read its responses",
             Self::Evicted => "max.connections is exceeded, and this is the least recently used connection",
-            Self::SlowStarts => {
-                "TCP slow start delays large responses to this follower, which will reconnect"
-            }
             Self::ListenerRemoved => LISTENER_CLOSED,
             Self::Unwatched => UNWATCHED,
         })

@@ -15,7 +15,6 @@ use broker::messages::ids::ConnId;
 use broker::messages::peer::LinkPeer;
 use protocol::{Map, Mono};
 
-use super::retransmission::Timeout;
 use crate::reports::LinkReport;
 use crate::sys::tcp::{self, TcpInfo};
 
@@ -30,8 +29,6 @@ const WAIT_MIN: Duration = Duration::from_millis(25);
 pub struct Link {
     /// `None` if the requests do not say which node sends them.
     pub peer: Option<LinkPeer>,
-    /// Only on a Corelog follower's connection, and only while the choice matters.
-    pub timeout: Option<Timeout>,
     pub has_received_frame: bool,
     /// What the reports have counted of it.
     counted: TcpInfo,
@@ -52,14 +49,7 @@ pub struct Links {
 impl Link {
     pub fn new(peer: Option<LinkPeer>) -> Self {
         let (counted, examined) = Default::default();
-        Self {
-            peer,
-            timeout: None,
-            has_received_frame: false,
-            counted,
-            examined,
-            first_responded_at: Mono::NEVER,
-        }
+        Self { peer, has_received_frame: false, counted, examined, first_responded_at: Mono::NEVER }
     }
 
     /// A response is queued.

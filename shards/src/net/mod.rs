@@ -16,7 +16,6 @@ pub mod names;
 pub mod output;
 pub mod rates;
 mod renewal;
-mod retransmission;
 pub mod schedule;
 pub mod sockets;
 pub mod stores;

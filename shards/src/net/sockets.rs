@@ -44,7 +44,6 @@ use crate::net::table::Table;
 use crate::net::timing::SocketTiming;
 use crate::net::transport::Transport;
 use crate::reports::Traffic;
-use crate::sys::tcp;
 pub use moves::Moving;
 use pressure::Pressure;
 
@@ -568,12 +567,6 @@ impl Sockets {
         if let Some(listener) = conn.listener {
             self.traffic[usize::from(listener.0)].sent += moved as u64;
         }
-        let (timeout, fd) = (conn.link.as_mut().and_then(|it| it.timeout.as_mut()), &conn.transport.socket);
-        let shorten = || tcp::shorten_retransmission_timeout(fd);
-        let sent = (moved, outcome == Flushed::All);
-        if timeout.is_some_and(|it| it.on_sent(sent, now, shorten, || tcp::info(fd.as_fd()))) {
-            return self.close(id, Ended::SlowStarts, backend, events);
-        }
         conn.active_at = now;
         self.timing.on_flushed(conn);
         conn.input.adapt_share(outcome == Flushed::All);
@@ -640,11 +633,7 @@ impl Sockets {
             }
             _ => fields.extend(conn.input.error.as_ref().map(|error| ("error", error.to_string()))),
         }
-        let level = if matches!(ended, Ended::ListenerRemoved | Ended::SlowStarts) {
-            Level::Info
-        } else {
-            Level::Warn
-        };
+        let level = if ended == Ended::ListenerRemoved { Level::Info } else { Level::Warn };
         self.close_log.log(level, fields, reason);
     }
 

@@ -16,8 +16,7 @@ const SEND_LOCK: i32 = 1;
 const RECEIVE_LOCK: i32 = 2;
 
 /// The kernel takes no less than two timer ticks: 8 ms at 250 Hz, and 20 ms at 100 Hz.
-pub const SHORT_TIMEOUT: Duration = Duration::from_millis(8);
-const RTO_MIN_US: [i32; 2] = [SHORT_TIMEOUT.as_micros() as i32, 20_000];
+const RTO_MIN_US: [i32; 2] = [8_000, 20_000];
 /// An acknowledgement must arrive before the other end's timeout. With a slower timer the kernel rejects
 /// this, and stays a tick below the timeout by itself.
 const DELACK_MAX_US: i32 = 4_000;
@@ -44,9 +43,6 @@ pub struct TcpInfo {
     pub is_timed_out: bool,
     /// For how long data has waited because the other end did not read.
     pub window_limited: Duration,
-    /// The retransmission timeout, which includes the round trip.
-    pub timeout: Duration,
-    pub congestion_window_size: usize,
 }
 
 /// Makes a lost packet cost the round trip and about 10 ms, not 200 ms. Only the timeout shows the loss
@@ -106,8 +102,6 @@ pub fn info(socket: BorrowedFd<'_>) -> Option<TcpInfo> {
         segments: words[39],
         retransmissions: words[25],
         duplicates: words[54],
-        timeout: Duration::from_micros(words[2].into()),
-        congestion_window_size: words[20] as usize * words[4] as usize,
         is_timed_out: words[0].to_ne_bytes()[2] > 0,
         window_limited: Duration::from_micros(u64::from_ne_bytes(window_limited_us)),
     })

@@ -135,7 +135,7 @@ fn congestion_control(host: &Host) -> Option<Finding> {
 /// node with peers needs either.
 fn retransmission_timeout(host: &Host, setting: &Setting) -> Finding {
     if host.has_rto_option {
-        return Finding::ok(setting.name, "a node lowers it for its connections to other nodes");
+        return Finding::ok(setting.name, "a node lowers it; a leader only without slow start after idle");
     }
     let routes = (host.routes)();
     let route_us = |route: &str| {

@@ -73,6 +73,13 @@ impl Wan {
         self.lost_per_million.store(per_million, Relaxed);
     }
 
+    /// Sets the namespace's sysctl, from one of its threads. A node reads it once.
+    pub fn set_slow_start_after_idle(&self, is_on: bool) {
+        let written =
+            std::fs::write("/proc/sys/net/ipv4/tcp_slow_start_after_idle", if is_on { "1" } else { "0" });
+        written.expect("the namespace's other sysctls were written");
+    }
+
     /// Silently drops the packets of all open connections from now on, as a firewall that has lost its state.
     pub fn forget_connections(&self) {
         *self.known_ports.lock().expect("no holder panics") = Some(BTreeSet::new());

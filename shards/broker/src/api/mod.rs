@@ -155,8 +155,7 @@ impl Outcome {
 impl Cx<'_> {
     /// The request is of a kind that brokers send, and is authorized. Only a Fetch names its sender.
     pub fn on_broker_request(&mut self, sender: Option<BrokerId>) {
-        let (peer, is_corelog) = (sender.map(LinkPeer::Broker), self.client.software.0 == "corelog");
-        self.effects.push(Effect::SetLink { conn: self.request.conn, peer, is_corelog });
+        self.effects.push(Effect::SetLink { conn: self.request.conn, peer: sender.map(LinkPeer::Broker) });
     }
 
     pub fn respond<'m, M: Message<'m>>(&mut self, message: M) -> Outcome {

@@ -88,8 +88,6 @@ pub enum Effect {
     SetLink {
         conn: ConnId,
         peer: Option<LinkPeer>,
-        /// Known only of an accepted connection.
-        is_corelog: bool,
     },
     /// Sets or lifts the frame size limit of a client that has yet to authenticate. A larger frame closes the
     /// connection.

@@ -132,7 +132,7 @@ impl Links {
                     return effects.list.extend(result.map(|conn| Effect::Close { conn }));
                 };
                 let peer = Some(route.peer());
-                effects.list.extend(result.map(|conn| Effect::SetLink { conn, peer, is_corelog: false }));
+                effects.list.extend(result.map(|conn| Effect::SetLink { conn, peer }));
                 link.on_dialed(now, result, effects);
                 link
             }

@@ -1,20 +1,25 @@
 //! Tunes and measures the connections that the state machine has named as those of other nodes.
 
 use std::os::fd::AsFd;
+use std::sync::LazyLock;
 
 use broker::messages::ids::ConnId;
 use broker::messages::peer::LinkPeer;
-use protocol::Mono;
 
 use super::Sockets;
 use crate::net::links::Link;
-use crate::net::retransmission::{RESTARTS_AFTER_IDLE, Timeout};
 use crate::reports::LinkReport;
 use crate::sys;
 
+/// Otherwise Linux halves the congestion window for each retransmission timeout in which a connection has
+/// sent nothing. With the short timeout, a large response after a pause would then take several round trips.
+static KEEPS_WINDOW_AFTER_IDLE: LazyLock<bool> = LazyLock::new(|| {
+    std::fs::read("/proc/sys/net/ipv4/tcp_slow_start_after_idle").is_ok_and(|text| text == b"0\n")
+});
+
 impl Sockets {
     /// A connection keeps its first peer.
-    pub fn set_link(&mut self, id: ConnId, peer: Option<LinkPeer>, is_corelog: bool, now: Mono) {
+    pub fn set_link(&mut self, id: ConnId, peer: Option<LinkPeer>) {
         let Some(conn) = self.table.get(id) else { return };
         if conn.link.as_ref().is_some_and(|link| link.peer.is_some() || peer.is_none()) {
             return;
@@ -23,10 +28,7 @@ impl Sockets {
         // The dialer has tuned an outbound connection.
         if conn.listener.is_some() {
             sys::tcp::tune_accepted_link(&conn.transport.socket);
-            if let (Some(LinkPeer::Broker(follower)), true) = (&link.peer, *RESTARTS_AFTER_IDLE) {
-                // After a close, a Kafka follower would wait for `replica.fetch.backoff.ms`.
-                link.timeout = is_corelog.then(|| Timeout::new(*follower, now));
-            } else {
+            if *KEEPS_WINDOW_AFTER_IDLE {
                 sys::tcp::shorten_retransmission_timeout(&conn.transport.socket);
             }
         }

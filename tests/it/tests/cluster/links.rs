@@ -16,7 +16,6 @@ const ROUND_TRIP: Duration = Duration::from_millis(4);
 /// Linux's least retransmission timeout, unless it is lowered.
 const USUAL_TIMEOUT: Duration = Duration::from_millis(200);
 
-const SLOW_START: &str = "TCP slow start delays large responses";
 /// Only TCP can then end a connection, and every write needs all replicas.
 const NO_TIMEOUTS: [(&str, &str); 5] = [
     ("corelog.shards", "1"),
@@ -34,48 +33,29 @@ fn links_of(node: &Node) -> Option<Vec<Socket>> {
     Some(Vec::from_iter(all.ok()?.into_iter().filter(|it| it.peer.ip().to_canonical() == FAR)))
 }
 
-/// Node 2 leads. Small writes shorten its timeouts, and then a producer sends large batches with pauses until
-/// `is_done`, which also gets the number of the followers' connections with Linux's timeout.
-fn send_batches_with_pauses(assignment: &str, is_done: impl Fn(&Node, usize) -> bool + Send) {
+#[test]
+fn leader_keeps_linuxs_timeout_and_its_connections_with_slow_start_after_idle() {
     let zones = Zones::format("pauses", [BOTH, BROKER, BROKER], &NO_TIMEOUTS);
-    zones.run(Duration::from_millis(40), assignment, move |_, zones| {
+    zones.run(Duration::from_millis(40), "2:1:3", |_, zones| {
         let leader = &zones.cluster[2];
+        let mut client = patient(leader.address());
+        eventually("a record is replicated", || produce(&mut client, "t", 0, 100));
         let Some(links) = links_of(leader) else { return };
         assert!(links.iter().all(|it| it.has_cubic), "the network has Linux's defaults: {links:#?}");
         if links.iter().any(|it| it.timeout_min.is_none()) {
             return skips::not_applicable("needs Linux 6.15");
         }
-        let count = |holds: fn(&Socket) -> bool| {
-            let links = links_of(leader).expect("it can be traced");
-            links.iter().filter(|it| it.local.port() == leader.address().port() && holds(it)).count()
-        };
-        let mut client = patient(leader.address());
-        wait_until("both followers get the short timeout", || {
-            produce(&mut client, "t", 0, 100);
-            count(|it| it.timeout < USUAL_TIMEOUT / 2) >= 2
+        let [before, after] = [(100, 100, 0), (15, 100_000, 100)].map(|(count, size, pause_ms)| {
+            for _ in 0..count {
+                std::thread::sleep(Duration::from_millis(pause_ms));
+                produce(&mut client, "t", 0, size).expect("all replicas are in sync");
+            }
+            let mut links = links_of(leader).expect("it can be traced");
+            links.retain(|it| it.local.port() == leader.address().port());
+            assert!(links.iter().all(|it| it.timeout_min >= Some(USUAL_TIMEOUT)), "{links:#?}");
+            BTreeSet::from_iter(links.iter().map(|it| it.peer.port()))
         });
-        let mut send = || {
-            std::thread::sleep(Duration::from_millis(100));
-            produce(&mut client, "t", 0, 100_000).expect("all replicas are in sync");
-            is_done(leader, count(|it| it.timeout >= USUAL_TIMEOUT && it.timeout_min >= Some(USUAL_TIMEOUT)))
-        };
-        wait_until("both followers have a connection with Linux's timeout", &mut send);
-        assert!((0..30).all(|_| send()), "{:#?}", links_of(leader));
-    });
-}
-
-#[test]
-fn heavy_partition_is_replicated_with_linuxs_retransmission_timeout() {
-    send_batches_with_pauses("2:1:3,2:1:3", |leader, count| {
-        count >= 2 && leader.times_logged(SLOW_START) <= 2
-    });
-}
-
-#[test]
-fn connection_with_the_short_timeout_is_replaced_once_if_it_comes_to_carry_large_batches() {
-    // A partition that is alone stays on the connection of the light ones.
-    send_batches_with_pauses("2:1:3", |leader, count| {
-        count >= 2 && (1..=2).contains(&leader.times_logged(SLOW_START))
+        assert!(before.len() >= 2 && after.is_superset(&before), "{before:?} and {after:?}");
     });
 }
 
@@ -114,7 +94,7 @@ fn follower_keeps_its_connection_to_a_distant_leader_that_is_paused() {
     });
 }
 
-/// Gives the test the admin listeners too.
+/// Leaders have the short timeout. Gives the test the admin listeners too.
 fn across_a_network(test: impl FnOnce(&Wan, &Cluster, [SocketAddr; 3]) + Send) {
     let settings = [
         ("corelog.shards", "2"),
@@ -122,7 +102,8 @@ fn across_a_network(test: impl FnOnce(&Wan, &Cluster, [SocketAddr; 3]) + Send) {
         ("socket.send.buffer.bytes", "102400"),
         ("socket.receive.buffer.bytes", "102400"),
     ];
-    let zones = Zones::format("links", [BOTH, BROKER, BROKER], &settings);
+    let mut zones = Zones::format("links", [BOTH, BROKER, BROKER], &settings);
+    zones.has_slow_start_after_idle = false;
     zones.run(ROUND_TRIP, ONE_EACH, |wan, zones| test(wan, &zones.cluster, zones.admins));
 }
 

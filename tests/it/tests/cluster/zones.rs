@@ -14,6 +14,7 @@ pub const ONE_EACH: &str = "1:2:3,2:3:1,3:1:2";
 pub struct Zones {
     pub cluster: Cluster,
     pub admins: [SocketAddr; 3],
+    pub has_slow_start_after_idle: bool,
 }
 
 impl Zones {
@@ -42,7 +43,7 @@ impl Zones {
             ];
             crate::set(node, &lines.each_ref().map(String::as_str));
         }
-        Self { cluster, admins }
+        Self { cluster, admins, has_slow_start_after_idle: true }
     }
 
     /// Starts the nodes, creates the topic `t` with this replica assignment, and runs the test. Skips it on a
@@ -50,6 +51,7 @@ impl Zones {
     pub fn run(mut self, round_trip: Duration, assignment: &str, test: impl FnOnce(&Wan, Zones) + Send) {
         let ran = wan::run(move |wan| {
             wan.set_round_trip(round_trip);
+            wan.set_slow_start_after_idle(self.has_slow_start_after_idle);
             let cluster = &mut self.cluster;
             cluster.start(cluster.ids());
             let create = format!("--create --if-not-exists --topic t --replica-assignment {assignment}");
