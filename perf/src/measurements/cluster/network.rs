@@ -1,8 +1,9 @@
 //! `perf network`: the latency and the CPU of `acks=all` at a fixed rate, with delay and loss between three
 //! nodes. The clients are near.
 //!
-//! Each cluster starts once, and the network changes between the rows. Kafka runs first and is then killed,
-//! since even idle JVMs would lengthen the others' tails. The other sides alternate.
+//! The network changes between the rows. Kafka runs first and is then killed, since even idle JVMs would
+//! lengthen the others' tails. The other sides alternate. The rows with loss have no slow start after idle,
+//! and Corelog reads that sysctl once, so those sides start again after these rows.
 //!
 //! Invariants:
 //! - a round counts only if it ends with all replicas in sync and the leaders unchanged;
@@ -89,7 +90,7 @@ const TEN_MS_LOSS: Row = Row { name: "10ms-loss", round_trip_ms: 10, ..ONE_MS_LO
 const TEN_MS_BATCHES: Row = Row { name: "10ms-batches", has_batches: true, ..TEN_MS };
 /// In the order of a run. The README's row comes late, when Kafka is warmest. Large batches come last, since
 /// Corelog's followers then fetch the partition on another connection.
-pub const ROWS: [Row; 6] = [TEN_MS_LOSS, TEN_MS, ONE_MS_LOSS, NO_DELAY, ONE_MS, TEN_MS_BATCHES];
+pub const ROWS: [Row; 6] = [TEN_MS_LOSS, ONE_MS_LOSS, TEN_MS, NO_DELAY, ONE_MS, TEN_MS_BATCHES];
 
 /// The load that the choice of a rate aims below, since later rounds vary.
 const USED_PERCENT_CHOSEN_MAX: f64 = USED_PERCENT_MAX - 8.0;
@@ -125,18 +126,24 @@ pub fn compare(run: &Run) -> io::Result<(Report, Vec<String>)> {
         }
         report.fields["rate"] = json!(run.rate);
         report.note(format!("The rate is {} requests a second.", number(run.rate)));
-        wan.set_loss(0);
-        let mut subjects = start_corelogs(run)?;
-        match has(Server::Bare).then(|| start_bare(run)).transpose() {
-            Ok(bare) => subjects.extend(bare),
-            Err(error) => {
-                report.note(format!("Not measured: the bare server, which did not start: {error}"));
-                failed.extend(&run.rows);
+        for rows in run.rows.chunk_by(|a, b| a.has_loss() == b.has_loss()) {
+            let setup = Setup { dir: run.setup.dir.join(rows[0].name), ..run.setup.clone() };
+            let run = &Run { setup, ..run.clone() };
+            std::fs::create_dir_all(&run.setup.dir)?;
+            rows[0].apply(wan);
+            wan.set_loss(0);
+            let mut subjects = start_corelogs(run)?;
+            match has(Server::Bare).then(|| start_bare(run)).transpose() {
+                Ok(bare) => subjects.extend(bare),
+                Err(error) => {
+                    report.note(format!("Not measured: the bare server, which did not start: {error}"));
+                    failed.extend(rows);
+                }
             }
-        }
-        for &row in &run.rows {
-            for (subject, rounds) in subjects.iter().zip(measure_row(run, wan, &subjects, row)?) {
-                failed.extend(add_rounds(&mut report, row, subject.side, rounds));
+            for &row in rows {
+                for (subject, rounds) in subjects.iter().zip(measure_row(run, wan, &subjects, row)?) {
+                    failed.extend(add_rounds(&mut report, row, subject.side, rounds));
+                }
             }
         }
         io::Result::Ok(failed)
@@ -154,7 +161,8 @@ fn begin(run: &Run) -> io::Result<Report> {
     let method = format!(
         "A fixed rate of 1 KiB requests with `acks=all`, each alone on its connection. Partitions: {partitions}, with three \
          replicas and one shard a node. A row names the round trip between the nodes; with `loss`, one packet in 10,000 is \
-         lost. `batches` has a request of 100 KiB every 125 ms instead. TCP has Linux's defaults. \
+         lost. `batches` has a request of 100 KiB every 125 ms instead. TCP has Linux's defaults, except that the rows with \
+         `loss` have `net.ipv4.tcp_slow_start_after_idle=0` for all sides. \
          The clients are near, and all processes share all CPUs. {rounds} rounds of {readme_seconds} s in `1ms`, and of \
          {seconds} s in the other rows. The bare server sends without waiting. `cpu_percent` is of one core, for the three \
          nodes; `used_percent` is of all CPUs, for the nodes, the generator and the network.{}",
@@ -382,6 +390,11 @@ impl Row {
     fn apply(self, wan: &Wan) {
         wan.set_round_trip(Duration::from_millis(self.round_trip_ms));
         wan.set_loss(self.lost_per_million);
+        wan.set_slow_start_after_idle(!self.has_loss());
+    }
+
+    fn has_loss(self) -> bool {
+        self.lost_per_million > 0
     }
 }
 
