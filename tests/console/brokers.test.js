@@ -73,7 +73,7 @@ test("a broker's page shows its links to the other brokers", async (tab) => {
     assert.match(rows[0], /^Broker 2 \| [\d.]+ ms \| [\d,]+ \([\d.]+%\) \| (Yes|No)$/);
   });
   const { links } = await (await tab.page.request.get(`${tab.url}api/node/links`)).json();
-  assert.ok(links[0]["fetch-window"] >= 0);
+  assert.ok(links[0]["fetch-window"] >= 0 && links[0]["duplicates-total"] >= 0);
 });
 
 test("an unknown broker is not found", async (tab) => {

@@ -169,6 +169,7 @@ export interface Link {
   "round-trip-ms"?: number;
   "segments-total"?: number;
   "retransmissions-total"?: number;
+  "duplicates-total"?: number;
   /** 0 while replication with this broker is not pipelined. */
   "fetch-window"?: number;
 }

@@ -68,7 +68,7 @@ function Links({ id }) {
         dataTable({ rows: links }, { label: "Links", none: "This node has no connection to another node." }, [
           { title: "Peer", fills: true, cell: (row) => clipped(`${sentence(row.role)} ${row.peer}`) },
           { title: "Round trip", isNumber: true, cell: (row) => duration(row["round-trip-ms"]) },
-          { title: "Retransmissions", isNumber: true, hint: "Of the TCP segments sent since the start", cell: retransmissions },
+          { title: "Retransmissions", isNumber: true, hint: "Of the TCP segments sent since the start, without those that the peer already had", cell: retransmissions },
           { title: "Pipelined", hint: "Whether several replica fetches may be in flight", cell: (row) => (row.role === "controller" ? UNKNOWN : row["fetch-window"] ? "Yes" : "No") },
         ]),
       ),
@@ -77,8 +77,10 @@ function Links({ id }) {
 }
 
 /** @param {Link} link */
-function retransmissions({ "retransmissions-total": again, "segments-total": all }) {
-  return again === undefined || !all ? UNKNOWN : `${count(again)} (${percent(again / all)})`;
+function retransmissions({ "retransmissions-total": again, "duplicates-total": duplicates = 0, "segments-total": all }) {
+  if (again === undefined || !all) return UNKNOWN;
+  const lost = Math.max(0, again - duplicates);
+  return `${count(lost)} (${percent(lost / all)})`;
 }
 
 /** @param {BrokerDetails} broker */
