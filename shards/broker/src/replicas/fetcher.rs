@@ -222,16 +222,17 @@ impl Fetcher {
         has_any
     }
 
-    /// Gives up all partitions to the sibling, and returns true, if the last fetch got no response.
-    pub fn evacuate_if_disconnected(&mut self) -> bool {
+    /// Gives up all partitions to the sibling if the last fetch got no response. Then returns whether any
+    /// fetch since the previous failure had one.
+    pub fn evacuate_if_disconnected(&mut self) -> Option<bool> {
         if !std::mem::take(&mut self.is_disconnected) {
-            return false;
+            return None;
         }
         self.dirty.extend(self.partitions.keys());
         self.moving.extend(self.partitions.drain());
         self.misplaced.clear();
         self.backoff = Backoff::default();
-        true
+        Some(std::mem::take(&mut self.connected_until) > Mono(0))
     }
 
     /// Sends an empty fetch, unless the fetcher is known to be connected or is in use.

@@ -18,8 +18,10 @@ use super::pace::Pace;
 use crate::messages::ids::{PartitionKey, Token};
 use crate::turn::Turn;
 
-/// How long heavy partitions stay with the others after their connection has failed.
-const BULK_BACKOFF_MS: i64 = 300_000;
+/// How long heavy partitions stay with the others after their connection has broken. It doubles with each
+/// attempt that fails, and is at its maximum for a connection that never had a response.
+const BULK_BACKOFF_MS_MIN: i64 = 1_000;
+const BULK_BACKOFF_MS_MAX: i64 = 300_000;
 
 /// A fetcher is kept while empty, so that its next session replaces the previous one on the leader.
 pub(super) struct Source {
@@ -27,6 +29,7 @@ pub(super) struct Source {
     bulk: Fetcher,
     catch_up: Fetcher,
     bulk_failed_until: Mono,
+    bulk_backoff_ms: i64,
     pub responses_count: u64,
 }
 
@@ -37,6 +40,7 @@ impl Source {
             bulk: Fetcher::new(leader, Purpose::Bulk),
             catch_up: Fetcher::new(leader, Purpose::CatchUp(Pace::default())),
             bulk_failed_until: Mono(0),
+            bulk_backoff_ms: BULK_BACKOFF_MS_MAX,
             responses_count: 0,
         }
     }
@@ -69,12 +73,14 @@ impl Source {
 
     /// See [`Fetcher::maybe_send`].
     pub fn maybe_send(&mut self, turn: &mut Turn<'_>) -> Option<Mono> {
-        let Self { tail, bulk, catch_up, bulk_failed_until, .. } = self;
+        let Self { tail, bulk, catch_up, bulk_failed_until, bulk_backoff_ms, .. } = self;
         let now = turn.now.mono;
         // Light partitions alone would wait longer for `replica.fetch.min.bytes`.
         let is_prompt = turn.node.identity.config.fixed.replica_fetch_min_bytes <= 1;
-        if bulk.evacuate_if_disconnected() {
-            *bulk_failed_until = now.after_ms(BULK_BACKOFF_MS);
+        if let Some(had_response) = bulk.evacuate_if_disconnected() {
+            let doubled_ms = BULK_BACKOFF_MS_MAX.min(2 * *bulk_backoff_ms);
+            *bulk_backoff_ms = if had_response { BULK_BACKOFF_MS_MIN } else { doubled_ms };
+            *bulk_failed_until = now.after_ms(*bulk_backoff_ms);
         }
         loop {
             let catch_up_at = catch_up.maybe_send(turn, i64::MAX, Sibling::Absent);

@@ -84,14 +84,29 @@ fn a_partition_that_changes_its_fetcher_never_waits_for_an_idle_fetch() {
 }
 
 #[test]
-fn heavy_partitions_return_when_their_connection_fails_and_try_it_again_later() {
+fn heavy_partitions_return_when_their_connection_fails_and_soon_get_another() {
     let mut pair = split();
-    pair.disconnect();
-    pair.pass(1_000);
+    for _ in 0..3 {
+        pair.disconnect();
+        pair.pass(1_500);
+        (0..60).for_each(|_| commit(&mut pair, 0, 8_000, 10));
+        assert!(!shares_a_fetch(&mut pair, 0));
+    }
+    assert!(log(&pair.one) == log(&pair.two));
+}
+
+#[test]
+fn a_connection_for_heavy_partitions_that_never_had_a_response_is_retried_after_five_minutes() {
+    let mut pair = three_partitions(&[]);
+    pair.delays = |request| request.session_epoch == -1;
     make_heavy(&mut pair);
+    pair.disconnect();
+    pair.delays = |_| false;
+    pair.pass(10_000);
+    (0..60).for_each(|_| commit(&mut pair, 0, 8_000, 10));
     assert!(shares_a_fetch(&mut pair, 0));
     pair.pass(300_000);
-    make_heavy(&mut pair);
+    (0..60).for_each(|_| commit(&mut pair, 0, 8_000, 10));
     assert!(!shares_a_fetch(&mut pair, 0));
     assert!(log(&pair.one) == log(&pair.two));
 }
