@@ -57,8 +57,6 @@ pub struct Gate {
 struct State {
     queue: Queue<OpenFile, Reader>,
     written_at: Mono,
-    /// The syncs that waited at the last [`DiskBudget::hurry`] leave.
-    hurried_at: Mono,
 }
 
 /// A read's part of the window, until it is dropped.
@@ -128,8 +126,7 @@ impl Gate {
         while self.update(|state, now| {
             while keys.pop_if(|key| !state.queue.is_awaited(*key)).is_some() {}
             let is_stalled = state.written_at.max(began).after_ms(STALL_MS) <= now;
-            let must_leave = is_stalled || began <= state.hurried_at || state.queue.window.is_queue_foreign();
-            !keys.is_empty() && !must_leave
+            !keys.is_empty() && !is_stalled && !state.queue.window.is_queue_foreign()
         }) {
             std::thread::sleep(Duration::from_millis(2));
         }
@@ -215,9 +212,6 @@ impl Gate {
         let may_write = state.queue.write_size(now).is_some();
         if let Some(budget) = self.budget.get() {
             budget.set_load(state.queue.load());
-            if budget.take_hurry() {
-                state.hurried_at = now;
-            }
         }
         drop(state);
         self.writer.get().filter(|_| may_write).into_iter().for_each(Thread::unpark);

@@ -11,8 +11,8 @@
 //!   moves (`partitions/maintenance/moves.rs`) see to that themselves.
 //! - No step waits longer than [`WAIT_MS_MAX`].
 
+use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use protocol::Mono;
 use storage::LogConfig;
@@ -61,7 +61,6 @@ pub struct DiskBudget {
     applies_until: AtomicU64,
     /// The fields of a [`DeviceLoad`].
     load: [AtomicU64; 4],
-    is_hurried: AtomicBool,
     /// Of compaction and of tiering.
     floors: [Floor; 2],
 }
@@ -91,16 +90,6 @@ impl DiskBudget {
             .iter()
             .zip([rate, write_bytes, read_bytes, wait_ms])
             .for_each(|(field, it)| field.store(it, Relaxed));
-    }
-
-    /// A client waits for file work, which may be queued after the sync of a rolled segment. The syncs that
-    /// wait at the gate then leave it.
-    pub fn hurry(&self) {
-        self.is_hurried.store(true, Relaxed);
-    }
-
-    pub fn take_hurry(&self) -> bool {
-        self.is_hurried.swap(false, Relaxed)
     }
 
     /// Returns when background work may take its next step, after one that has read or written `bytes`.

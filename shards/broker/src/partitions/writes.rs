@@ -95,13 +95,6 @@ impl Partitions {
         }
     }
 
-    /// A client waits for this log's file work, which may be queued after the roll of any log.
-    pub(super) fn hurry_file_work(&self, node: &Node, key: PartitionKey) {
-        if let Some(dir) = self.dir_of_log(key) {
-            node.disk_budget(dir).hurry();
-        }
-    }
-
     pub fn on_appended(
         &mut self,
         now: Now,
@@ -202,9 +195,6 @@ impl Partitions {
         if let ([file], None) = (&plan.files[..], &plan.dir) {
             effects.push(Effect::Sync { token, file: std::sync::Arc::clone(file) });
             return;
-        }
-        if !self.idle.is_syncing(key) {
-            self.hurry_file_work(node, key);
         }
         effects.dir_job(JobQueue::File, self.dir_of_log(key), move |disk| {
             let result = match perform::sync(disk, &plan) {
@@ -338,7 +328,6 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         let token = self.begin(node, key, Operation::Rollback(back.clone()));
-        self.hurry_file_work(node, key);
         effects.dir_job(queue, self.dir_of_log(key), move |disk| {
             JobResult::FileWork(token, io_result(perform::roll_back(disk, &back)))
         });

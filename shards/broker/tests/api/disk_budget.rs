@@ -69,27 +69,6 @@ fn a_slow_sync_is_logged_unless_the_host_has_paused() {
     }
 }
 
-/// The sync of a rolled segment is in flight.
-fn with_roll(flush_messages: &str) -> Rig {
-    let mut rig = with_topic(&[]);
-    set(&mut rig, &[("internal.segment.bytes", "400"), ("flush.messages", flush_messages)]);
-    rig.produce_sized("t", 0, 300);
-    rig.hold().jobs = true;
-    assert!(!budget(&rig).take_hurry());
-    let _ = produce(&mut rig, 1, 1_000);
-    rig.pass(10);
-    rig
-}
-
-#[test]
-fn the_sync_of_a_roll_leaves_the_gate_for_a_produce_or_a_deletion() {
-    assert!(budget(&with_roll("2")).take_hurry());
-    let mut rig = with_roll("1000");
-    assert!(!budget(&rig).take_hurry());
-    rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
-    assert!(budget(&rig).take_hurry());
-}
-
 #[test]
 fn a_checkpoint_syncs_only_the_files_that_have_changed() {
     let mut rig = with_topic(&[]);

@@ -42,7 +42,7 @@ pub struct FileKey(pub u64);
 pub struct Queue<F, R> {
     pub window: Window,
     files: Map<FileKey, Dirty<F>>,
-    /// The first has its turn. Those that a sync waits for come first.
+    /// The first has its turn. Those that a sync waits for come first, the shortest wait before the others.
     ready: VecDeque<FileKey>,
     ready_since: Mono,
     /// Every file once, with the time from which all of it may become due.
@@ -121,7 +121,11 @@ impl<F, R> Queue<F, R> {
             self.make_due(now, *key, u64::MAX);
             self.files.entry(*key).and_modify(|dirty| dirty.awaited_end = dirty.due_end);
         }
-        self.ready.make_contiguous().sort_by_key(|key| (Some(*key) != only, !self.files[key].is_awaited()));
+        // No sync then waits longer than if all of them shared the device.
+        self.ready.make_contiguous().sort_by_key(|key| match &self.files[key] {
+            dirty if dirty.is_awaited() => dirty.awaited_end - dirty.from,
+            _ => u64::MAX,
+        });
         keys
     }
 

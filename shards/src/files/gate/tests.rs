@@ -300,6 +300,16 @@ fn files_take_turns_but_one_that_a_sync_waits_for_goes_first() {
 }
 
 #[test]
+fn a_sync_is_overtaken_only_by_a_later_one_that_has_less_to_write() {
+    let mut bench = Bench::new(FAST);
+    for (index, mib) in [20, 30, 2].into_iter().enumerate() {
+        bench.append(index, mib * MIB);
+        bench.queue.expedite(bench.now, Some(FileKey(index as u64)));
+    }
+    assert_eq!(drain(&mut bench), [(2, 0, 2048), (0, 0, 20_480), (1, 0, 30_720)]);
+}
+
+#[test]
 fn a_truncated_file_is_written_back_again_and_a_closed_one_is_dropped() {
     let mut bench = Bench::new(FAST);
     bench.append(0, 3 * MIB);

@@ -147,11 +147,9 @@ fn a_sync_waits_for_the_write_back_of_its_file_unless_the_gate_is_stuck() {
     let (file, bytes) = (core.file("a/0"), vec![1; 3 * MIB as usize + 100_000]);
     let file = file.get_if_open().unwrap();
     file.write_at(&bytes, 0).unwrap();
-    budgets[0].hurry();
-    core.disk.gates().iter().for_each(gate::Gate::poll);
     let began = clock::mono();
     file.wait_for_write_back();
-    assert!(began.after_ms(1_000) <= clock::mono(), "a client hurries only the syncs that wait already");
+    assert!(began.after_ms(1_000) <= clock::mono());
     assert_eq!(budgets[0].load().write_bytes, 3 * MIB + gate::GRAIN_BYTES, "the gate has no thread yet");
     let closer = closer::Closer::start(&[]).unwrap();
     core.disk.gates().iter().for_each(|gate| gate.spawn(&closer, drop).unwrap());

@@ -29,7 +29,6 @@ impl Partitions {
             return;
         }
         self.lifecycle.queue.stage = Stage::Closing;
-        node.identity.dirs.iter().for_each(|dir| dir.budget.hurry());
         self.reject_all_early();
         Cleaner::forget_cleaning(self, node, None, effects);
         Moves::stop_moves(self, now, node, effects);

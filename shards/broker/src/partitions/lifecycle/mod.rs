@@ -358,7 +358,6 @@ impl Partitions {
         self.lifecycle.other_replicas.forget(key);
         self.lifecycle.unavailable.remove(&key);
         self.count_in(key, None);
-        self.hurry_file_work(node, key);
         let Some(entry) = self.entries.get_mut(&key) else { return };
         let path = match &mut entry.state {
             ReplicaState::Open(partition) => {

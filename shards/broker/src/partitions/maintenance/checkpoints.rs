@@ -251,7 +251,6 @@ impl Dirs {
         let Some(files) = self.files.get_mut(&entries.dir) else { return };
         if !entries.waiters.is_empty() {
             files.awaited_since.get_or_insert(now);
-            node.disk_budget(entries.dir).hurry();
         }
         files.unclean |= entries.unclean;
         files.unsynced |= entries.is_unsynced;

@@ -50,10 +50,6 @@ impl Idle {
         self.closed.extend(files);
     }
 
-    pub fn is_syncing(&self, key: PartitionKey) -> bool {
-        self.syncing == Some(key)
-    }
-
     /// A postponed sync of a partition is not retried.
     pub fn forget_sync(&mut self, key: PartitionKey) {
         self.syncing.take_if(|syncing| *syncing == key);

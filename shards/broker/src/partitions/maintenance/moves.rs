@@ -362,7 +362,6 @@ impl Moves {
         let allowed_at = charge(from).max(charge(*dir));
         if must_hold {
             one.stage = Stage::Held;
-            [from, one.to].into_iter().for_each(|dir| node.disk_budget(dir).hurry());
         } else if replica.is_stuck() || (is_near && is_busy) {
             self.back_off(node, key, now.after_ms(RETRY_MS));
         } else if allowed_at > now {

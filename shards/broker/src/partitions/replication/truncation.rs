@@ -106,7 +106,6 @@ impl Partitions {
         Scrubber::abandon_job(self, key);
         self.recheck_holes(node, key);
         self.work(node, key, effects);
-        self.hurry_file_work(node, key);
         self.step(node, key, effects);
     }
 
