@@ -51,7 +51,7 @@ pub use broker::node::loggers;
 pub use broker::{metrics, report};
 pub use files::disk::RealDisk;
 pub use files::stalls::StallThresholds;
-pub use files::volume::has_stable_writes;
+pub use files::volume::{GATED_READ_AHEAD_KB_MAX, has_stable_writes, queue_setting};
 pub use net::connection_quotas::{ConnectionLimits, ListenerLimits};
 pub use net::listeners::listen;
 pub use net::stores::{HttpsListener, ListenerTls, Resolve, Stores};

@@ -65,8 +65,8 @@ impl LogDir {
 const GATED_READ_SIZE_MIN: usize = 64 << 10;
 /// Its larger ones load at least this much at a gate, instead of the kernel's read-ahead.
 pub(super) const LOAD_SIZE: usize = 512 << 10;
-/// So many small reads in a row are of small fetches, which need the kernel's read-ahead.
-const SMALL_READS_COUNT: u64 = 16;
+/// So many reads in a row that skip the gate are of small fetches or of a follower, and need read-ahead.
+const UNGATED_READS_COUNT: u64 = 16;
 
 thread_local! {
     static IS_BACKGROUND: Cell<bool> = const { Cell::new(false) };
@@ -87,8 +87,8 @@ struct RealFile {
     /// A read may have gone to the disk, so the page cache may have pages that are not filled yet.
     was_read_cold: AtomicBool,
     reads_ahead: AtomicBool,
-    /// The reads of cores since their last large one.
-    small_reads_count: AtomicU64,
+    /// The reads of cores since their last bounded one.
+    ungated_reads_count: AtomicU64,
 }
 
 impl RealFile {
@@ -102,8 +102,10 @@ impl RealFile {
         }
     }
 
-    fn applying_gate(&self) -> Option<&Arc<Gate>> {
-        self.gate.as_ref().filter(|gate| gate.applies(clock::mono()))
+    /// The gate that large reads have to pass now. Without one, the kernel reads ahead.
+    fn read_gate(&self) -> Option<&Arc<Gate>> {
+        let gates_reads = self.volume.as_ref()?.gates_reads;
+        self.gate.as_ref().filter(|gate| gates_reads && gate.applies(clock::mono()))
     }
 
     /// Whether a read of this range is known to reach the disk.
@@ -115,8 +117,7 @@ impl RealFile {
             Ok(cached) => cached.all + page_size >= size,
             Err(_) => sys::file::is_filled(fd, position, len as u64).unwrap_or(true),
         };
-        let uses_page_cache = self.volume.as_ref().is_some_and(|volume| volume.uses_page_cache);
-        uses_page_cache && (self.is_direct || !is_cached)
+        self.is_direct || !is_cached
     }
 
     /// Blocks until a background read may start, if it reaches the disk.
@@ -243,18 +244,19 @@ pub fn on_appended(file: &FileRef, range: Range<u64>) {
     }
 }
 
-/// Called before a core's read. Decides whether the kernel may read ahead.
-pub fn on_read(file: &FileRef, is_large: bool) {
+/// Called before a core's read. Decides whether the kernel may read ahead, which it must not for a read that
+/// `is_bounded` to keep the device's queue short.
+pub fn on_read(file: &FileRef, is_bounded: bool) {
     let Some(file) = real(file) else { return };
-    let small_count = if is_large { 0 } else { file.small_reads_count.load(Ordering::Relaxed) + 1 };
-    file.small_reads_count.store(small_count, Ordering::Relaxed);
-    file.set_read_ahead(file.applying_gate().is_none() || small_count >= SMALL_READS_COUNT);
+    let count = if is_bounded { 0 } else { file.ungated_reads_count.load(Ordering::Relaxed) + 1 };
+    file.ungated_reads_count.store(count, Ordering::Relaxed);
+    file.set_read_ahead(file.read_gate().is_none() || count >= UNGATED_READS_COUNT);
 }
 
 /// The gate that a core's large bulk read has to pass.
 pub fn gate_of_read(file: &FileRef, position: u64, len: usize) -> Option<Arc<Gate>> {
     let file = real(file)?;
-    file.applying_gate().filter(|_| file.reads_disk(position, len)).cloned()
+    file.read_gate().filter(|_| file.reads_disk(position, len)).cloned()
 }
 
 /// Whether a write-back has failed in the file's log dir, so that no sync of it may succeed.
@@ -274,7 +276,7 @@ pub fn use_lock(file: &FileRef, access: Access) -> Option<LockUse> {
 
 impl File for RealFile {
     fn read_at(&self, buf: &mut [u8], position: u64) -> io::Result<usize> {
-        let gate = self.applying_gate();
+        let gate = self.read_gate();
         if gate.is_none() {
             self.set_read_ahead(true);
         }
@@ -414,7 +416,7 @@ impl RealDisk {
             volume,
             was_read_cold: AtomicBool::new(false),
             reads_ahead: AtomicBool::new(true),
-            small_reads_count: AtomicU64::new(0),
+            ungated_reads_count: AtomicU64::new(0),
         })
     }
 

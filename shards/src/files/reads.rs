@@ -25,6 +25,7 @@ use crate::files::direct::{Direct, ReadMethod};
 use crate::files::disk;
 use crate::files::gate::{self, Gate, Permit};
 use crate::mailbox::Mailbox;
+use crate::net::output::LOAD_SIZE_MAX;
 
 /// A queued read.
 pub struct Read {
@@ -35,7 +36,7 @@ pub struct Read {
     pub file: FileRef,
     pub position: u64,
     pub len: usize,
-    /// No acknowledgement waits for it.
+    /// It may wait at the gate.
     pub is_bulk: bool,
     pub permit: Option<Permit>,
 }
@@ -151,9 +152,9 @@ impl Reads {
 
     /// Returns the read if it may start now, and otherwise leaves it at the gate.
     fn pass_gate<B: Backend>(&mut self, index: usize, mut read: Read, backend: &B) -> Option<Read> {
-        let is_large = read.len > SMALL_SIZE_MAX;
-        disk::on_read(&read.file, is_large);
-        if !(is_large && read.is_bulk) {
+        let may_wait = read.is_bulk && read.len > SMALL_SIZE_MAX;
+        disk::on_read(&read.file, may_wait || (read.conn.is_some() && read.len >= LOAD_SIZE_MAX));
+        if !may_wait {
             return Some(read);
         }
         let Some(gate) = disk::gate_of_read(&read.file, read.position, read.len) else {

@@ -16,12 +16,10 @@ use storage::FileHandle;
 use super::*;
 use crate::backend::{Bell, Calls, Ready, Wait, WatchKey, pool};
 use crate::files::disk::RealDisk;
-use crate::files::volume::{Volume, XFS};
+use crate::files::volume::{EXT4, Volume, XFS};
 use crate::net::conn::Conn;
 use crate::net::output::Flushed;
 use crate::sys;
-
-const EXT4: u32 = 0xef53;
 
 struct ManualBackend {
     calls: Calls,

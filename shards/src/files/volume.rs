@@ -23,7 +23,10 @@ use crate::sys;
 
 /// File system magic numbers, as `statfs` reports them.
 pub const XFS: u32 = 0x5846_5342;
+pub const EXT4: u32 = 0xef53;
 const ZFS: u32 = 0x2fc1_2fc1;
+/// Gated reads have no read-ahead. They are about as fast as those with this much.
+pub const GATED_READ_AHEAD_KB_MAX: u64 = 512;
 
 /// The file system of one log dir.
 #[derive(Debug)]
@@ -33,6 +36,8 @@ pub struct Volume {
     pub device: u64,
     /// Shared by the log dirs of the device.
     pub gate: Arc<Gate>,
+    /// Only on ext4 do appends wait for the reads in the device's queue.
+    pub(super) gates_reads: bool,
     is_xfs: bool,
     /// ZFS has a cache of its own.
     pub uses_page_cache: bool,
@@ -50,8 +55,14 @@ impl Volume {
         let kind = sys::file::filesystem_kind(open.as_raw_fd()).unwrap_or(0);
         let device = open.metadata()?.dev();
         let number = format!("/sys/dev/block/{}:{}", libc::major(device), libc::minor(device));
-        let has_stable_writes = has_stable_writes(Path::new(&number)).unwrap_or(true);
-        Ok(Self { has_stable_writes, ..Self::new(dir, device, kind) })
+        Ok(Self::new(dir, device, kind).on_device(Path::new(&number)))
+    }
+
+    /// Takes the properties of the block device, given by its directory in sysfs.
+    fn on_device(self, device: &Path) -> Self {
+        let is_small = queue_setting(device, "read_ahead_kb").is_some_and(|kb| kb <= GATED_READ_AHEAD_KB_MAX);
+        let gates_reads = self.gates_reads && is_small;
+        Self { has_stable_writes: has_stable_writes(device).unwrap_or(true), gates_reads, ..self }
     }
 
     pub fn new(dir: &Path, device: u64, kind: u32) -> Self {
@@ -61,6 +72,7 @@ impl Volume {
             dir: dir.to_owned(),
             device,
             gate: Arc::default(),
+            gates_reads: kind == EXT4,
             is_xfs: kind == XFS,
             uses_page_cache: kind != ZFS,
             has_stable_writes: false,
@@ -121,9 +133,15 @@ impl Volume {
 /// write-back. Ceph RBD, DRBD, iSCSI with data digests and disks with protection information do.
 #[must_use]
 pub fn has_stable_writes(device: &Path) -> Option<bool> {
+    queue_setting(device, "stable_writes").map(|flag| flag != 0)
+}
+
+/// A number in the `queue` directory of such a device.
+#[must_use]
+pub fn queue_setting(device: &Path, name: &str) -> Option<u64> {
     // A partition has the queue of its disk.
-    let read = |queue: &str| fs::read_to_string(device.join(queue).join("stable_writes")).ok();
-    read("queue").or_else(|| read("../queue")).map(|flag| flag.trim() != "0")
+    let read = |queue: &str| fs::read_to_string(device.join(queue).join(name)).ok();
+    read("queue").or_else(|| read("../queue"))?.trim().parse().ok()
 }
 
 /// A kind of operation that may hold the inode lock while it waits for the disk.
@@ -180,6 +198,19 @@ mod tests {
                 [has_stable_writes(&disk), has_stable_writes(&disk.join("sda1"))],
                 [Some(expected); 2]
             );
+        }
+        fs::remove_dir_all(&disk).unwrap();
+    }
+
+    #[test]
+    fn reads_pass_the_gate_only_on_ext4_with_a_read_ahead_that_is_known_to_be_small() {
+        let disk = std::env::temp_dir().join(format!("corelog-ahead-{}", std::process::id()));
+        ["queue", "sda1"].iter().for_each(|name| fs::create_dir_all(disk.join(name)).unwrap());
+        let gates_reads = |kind| Volume::new(&disk, 1, kind).on_device(&disk.join("sda1")).gates_reads;
+        assert!(!gates_reads(EXT4));
+        for (kb, expected) in [("128\n", true), ("512\n", true), ("1024\n", false)] {
+            fs::write(disk.join("queue/read_ahead_kb"), kb).unwrap();
+            assert_eq!([EXT4, XFS, ZFS].map(gates_reads), [expected, false, false], "{kb}");
         }
         fs::remove_dir_all(&disk).unwrap();
     }

@@ -1,10 +1,10 @@
 //! The checks of each log directory: its file system, its mount options, whether an append can block a shard,
-//! and the scheduler and TRIM of the disks below it.
+//! its read-ahead, and the scheduler and TRIM of the disks below it.
 
 use super::host::Host;
 use super::{Finding, Node, kernel, table};
 use crate::start::container::image;
-use shards::has_stable_writes;
+use shards::{GATED_READ_AHEAD_KB_MAX, has_stable_writes, queue_setting};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
@@ -34,8 +34,8 @@ pub fn check(host: &Host, node: &Node) -> (Vec<Finding>, BTreeSet<String>) {
         };
         findings.push(file_system(host, mount, &real).about(&subject));
         findings.extend(mount_options(mount).into_iter().map(|finding| finding.about(&subject)));
-        findings
-            .extend(appends(host, node, mount, has_several_devices).map(|finding| finding.about(&subject)));
+        let more = [appends(host, node, mount, has_several_devices), read_ahead(host, mount)];
+        findings.extend(more.into_iter().flatten().map(|finding| finding.about(&subject)));
         // Btrfs reports a virtual device number, so the mount's source device is tried as a fallback.
         let source = host.resolve(Path::new(&mount.source));
         let source = source.file_name().unwrap_or_default().to_string_lossy();
@@ -179,6 +179,16 @@ fn appends(host: &Host, node: &Node, mount: &Mount, has_several_devices: bool) -
             "use XFS mounted with noatime,lazytime; or set corelog.appends.offload, to true for the cost of more CPU or to false to accept this",
         ),
     })
+}
+
+/// `None` except on ext4.
+fn read_ahead(host: &Host, mount: &Mount) -> Option<Finding> {
+    let device = host.path(&format!("/sys/dev/block/{}", mount.device));
+    let kb = queue_setting(&device, "read_ahead_kb").filter(|_| mount.kind == "ext4")?;
+    let finding = Finding::ok("read-ahead", format!("{kb} KiB"));
+    let why = "Lagging consumers read faster with it, but they fill the disk's queue, and on ext4 producers then wait for up to hundreds of milliseconds.";
+    let change = format!("use XFS; or run blockdev --setra 256 {}, and restart the node", mount.source);
+    Some(if kb > GATED_READ_AHEAD_KB_MAX { finding.warn(why, &change).optional() } else { finding })
 }
 
 /// Adds the whole disks below a block device: a partition's disk, or the members of a RAID or device mapper

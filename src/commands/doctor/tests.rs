@@ -314,6 +314,21 @@ fn xfs_with_lazytime_is_recommended_where_the_kernel_can_refuse_an_append() {
 }
 
 #[test]
+fn a_large_read_ahead_gets_optional_advice_only_on_ext4() {
+    let fake = Fake::new("read-ahead");
+    for (kind, kb, has_advice) in [("ext4", "512", false), ("ext4", "4096", true), ("xfs", "4096", false)] {
+        fake.mount(kind, "rw,noatime", "rw,lazytime");
+        fake.write("/sys/block/md0/queue/read_ahead_kb", kb);
+        assert_eq!(
+            text(&fake.findings()).contains("blockdev --setra 256 /dev/md0"),
+            has_advice,
+            "{kind} {kb}"
+        );
+        assert_eq!(fake.summary(), (String::new(), 0));
+    }
+}
+
+#[test]
 fn appends_to_a_device_with_stable_writes_are_not_said_to_be_refused() {
     let mut fake = Fake::new("stable");
     fake.write("/proc/sys/kernel/osrelease", "7.0.1");

@@ -69,12 +69,15 @@ trap '' PIPE
 if device=$(losetup --find --show --direct-io=on "$0"); then
   cd "/sys/block/${device#/dev/}"
   sectors=$(cat queue/max_sectors_kb)
+  ahead=$(cat queue/read_ahead_kb)
   echo 256 > queue/max_sectors_kb
+  echo 128 > queue/read_ahead_kb
   echo 'write through' > queue/write_cache
   echo "$device"
   cat
   umount -l "$1"
   echo 0 > queue/max_sectors_kb || echo "$sectors" > queue/max_sectors_kb
+  echo "$ahead" > queue/read_ahead_kb
   echo 'write back' > queue/write_cache
   echo 0 > bdi/strict_limit
   echo 100 > bdi/max_ratio

@@ -48,6 +48,16 @@ fn a_large_fetch_response_is_read_in_chunks_and_arrives_complete() {
 }
 
 #[test]
+fn only_the_reads_of_a_large_fetch_may_wait_at_the_gate() {
+    for (size, is_bulk) in [(64 << 10, false), (512 << 10, false), (1_000_000, true)] {
+        let mut rig = cold();
+        let sent = rig.send(11, &fetch_from(0, size));
+        assert!(records(&mut rig, sent).is_some_and(|records| !records.is_empty()));
+        assert_eq!(rig.seen().bulk_reads_count > 0, is_bulk, "{size}");
+    }
+}
+
+#[test]
 fn stalled_consumers_use_bounded_memory_and_block_no_other_client() {
     let mut rig = cold();
     rig.hold().drains = true;

@@ -125,6 +125,28 @@ fn the_kernel_reads_ahead_beside_a_gate_only_for_a_series_of_small_reads() {
 }
 
 #[test]
+fn reads_that_skip_the_gate_keep_the_read_ahead_beside_a_producer() {
+    const LEN: u32 = 64 << 10;
+    for (kind, is_bulk, reads_ahead) in [(EXT4, true, false), (EXT4, false, true), (XFS, true, true)] {
+        let mut core = Core::new("gate-skipped", kind);
+        watch(&core);
+        let Some((file, cached_size)) = counted(&core) else { return };
+        for index in 0..20 {
+            core.files.read(Token::NONE, file.clone(), u64::from(index * LEN), LEN, is_bulk);
+            assert_eq!(start_all(&mut core), 1);
+            assert_eq!(core.backend.started[0].permit.is_none(), reads_ahead);
+            core.complete();
+        }
+        // The reads above may have been direct ones.
+        let (before, open) = (cached_size(), file.get_if_open().unwrap());
+        let fd = open.raw_fd().unwrap();
+        let _ = sys::file::try_pread(fd, &mut [0; 1], 32 * MIB);
+        let _ = sys::file::try_pread(fd, &mut [0; 1], 32 * MIB + sys::file::page_size());
+        assert_eq!(cached_size() > before + 2 * sys::file::page_size(), reads_ahead, "{kind:x}, {is_bulk}");
+    }
+}
+
+#[test]
 fn background_work_reads_ahead_only_what_has_passed_the_gate() {
     let core = Core::new("gate-jobs", EXT4);
     watch(&core);

@@ -365,10 +365,13 @@ impl FetchWait {
         matches!(self.by, FetchedBy::Follower(_))
     }
 
-    /// Whether no acknowledgement can wait for it, as one does for an in-sync follower.
+    /// Whether its cold reads may wait at a gate. An acknowledgement can wait for an in-sync follower, and a
+    /// consumer with small fetches has too few reads in flight to do without the kernel's read-ahead.
     #[must_use]
     pub fn is_bulk(&self) -> bool {
-        self.is_catch_up || !self.is_from_follower()
+        const SMALL_BYTES_MAX: i64 = 512 << 10;
+        let mut limits = self.entries.iter().map(|entry| self.max_bytes.min(entry.position.max_bytes.into()));
+        self.is_catch_up || (!self.is_from_follower() && limits.any(|limit| limit > SMALL_BYTES_MAX))
     }
 
     /// Whether a cold read or a check of the page cache is in flight.
