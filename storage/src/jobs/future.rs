@@ -57,6 +57,8 @@ pub struct FutureReplica {
     last_syncs: u32,
     /// The last step made no progress although data was missing.
     is_stuck: bool,
+    /// The last step had to wait for a busy disk, so the next one is short.
+    pub is_paced: bool,
 }
 
 /// The progress of one segment's copy.
@@ -123,6 +125,7 @@ impl FutureReplica {
             unsynced: 0,
             last_syncs: 0,
             is_stuck: false,
+            is_paced: false,
         }
     }
 
@@ -191,7 +194,7 @@ impl FutureReplica {
         if disk.space(&self.dir).is_ok_and(|disk_space| disk_space.free_bytes < missing + SPARE_BYTES) {
             return Err(io::Error::from(ErrorKind::StorageFull).into());
         }
-        let upto = self.moved + STEP_BYTES;
+        let upto = self.moved + if self.is_paced { BUFFER_BYTES } else { STEP_BYTES };
         for part in parts {
             if self.moved >= upto {
                 return Ok(());

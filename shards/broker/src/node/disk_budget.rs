@@ -9,6 +9,7 @@
 //! - A device without recent appends for clients delays nothing.
 //! - Compaction and tiering keep up with the appends to their own topics. Catch-ups (`replicas/pace.rs`) and
 //!   moves (`partitions/maintenance/moves.rs`) see to that themselves.
+//! - Catch-ups and moves together get at least a tenth of the device, however many of them run.
 //! - No step waits longer than [`WAIT_MS_MAX`].
 
 use std::sync::atomic::AtomicU64;
@@ -28,6 +29,11 @@ pub const WAIT_MS_MAX: i64 = 1_000;
 const APPLIES_MS: i64 = 5_000;
 /// A step yields to waiting reads for this many times its size. Lagging consumers would take any capacity.
 const READS_FACTOR: u64 = 4;
+/// Catch-ups and moves may take the device's rate divided by this, whatever waits at the gate.
+const SHARE_DIVISOR: u64 = 10;
+/// The most time of that share that they can save up, and that they can have used in advance.
+const SHARE_SAVED_NS_MAX: u64 = 1_000_000_000;
+const SHARE_AHEAD_NS_MAX: u64 = 5_000_000_000;
 /// Compaction reads new records twice, and reads and writes as many old ones at the default dirty ratio.
 const COMPACTION_FACTOR: u64 = 4;
 /// Tiering reads each segment twice, and must also work off a backlog.
@@ -61,6 +67,8 @@ pub struct DiskBudget {
     applies_until: AtomicU64,
     /// The fields of a [`DeviceLoad`].
     load: [AtomicU64; 4],
+    /// Catch-ups and moves have used their share up to this time.
+    share_used_until: AtomicU64,
     /// Of compaction and of tiering.
     floors: [Floor; 2],
 }
@@ -94,14 +102,25 @@ impl DiskBudget {
 
     /// Returns when background work may take its next step, after one that has read or written `bytes`.
     pub fn charge(&self, now: Mono, kind: Background, bytes: u64) -> Mono {
+        if bytes == 0 || !self.applies(now) {
+            return now;
+        }
         let load = self.load();
         let reads_ms = load.read_bytes.min(bytes.saturating_mul(READS_FACTOR)) * 1_000 / load.rate.max(1);
-        let wait_ms = (load.wait_ms + reads_ms).min(WAIT_MS_MAX as u64) as i64;
-        let is_free = bytes == 0
-            || wait_ms == 0
-            || !self.applies(now)
-            || self.floors.get(kind as usize).is_some_and(|floor| floor.spend(now, bytes));
-        if is_free { now } else { now.after_ms(wait_ms) }
+        let room_at = now.after_ms((load.wait_ms + reads_ms).min(WAIT_MS_MAX as u64) as i64);
+        if matches!(kind, Background::CatchUp | Background::Move) {
+            return self.use_share(now, bytes, load.rate).clamp(now, room_at);
+        }
+        let is_free = room_at > now && self.floors.get(kind as usize).is_some_and(|it| it.spend(now, bytes));
+        if is_free { now } else { room_at }
+    }
+
+    /// Returns when the share has paid for this step and all earlier ones.
+    fn use_share(&self, now: Mono, bytes: u64, rate: u64) -> Mono {
+        let cost_ns = bytes.saturating_mul(SHARE_DIVISOR * 1_000_000_000) / rate.max(1);
+        let earliest = now.0.saturating_sub(SHARE_SAVED_NS_MAX);
+        let add = |until: u64| until.max(earliest).saturating_add(cost_ns).min(now.0 + SHARE_AHEAD_NS_MAX);
+        Mono(add(self.share_used_until.update(Relaxed, Relaxed, add)))
     }
 
     /// Records were appended for producers, on a leader or an in-sync follower.
@@ -218,6 +237,26 @@ mod tests {
         budget.on_appended(at(0));
         budget.set_load(DeviceLoad { rate: 100 * MB, read_bytes: 1000 * MB, ..DeviceLoad::default() });
         assert_eq!(budget.charge(at(0), Background::CatchUp, MB), at(40));
+    }
+
+    #[test]
+    fn catch_ups_and_moves_share_a_tenth_of_a_saturated_device() {
+        for (rate, callers_count) in
+            [(60 * MB, 1), (60 * MB, 2), (60 * MB, 16), (1000 * MB, 1), (1000 * MB, 64)]
+        {
+            let budget = DiskBudget::default();
+            budget.set_load(DeviceLoad { rate, wait_ms: 60_000, ..DeviceLoad::default() });
+            let (mut steps_at, mut bytes) = (vec![at(0); callers_count], 0);
+            for now in (0..30_000).map(at) {
+                budget.on_appended(now);
+                for (index, step_at) in steps_at.iter_mut().enumerate().filter(|(_, it)| **it <= now) {
+                    *step_at = budget.charge(now, [Background::CatchUp, Background::Move][index % 2], MB / 4);
+                    bytes += MB / 4;
+                }
+            }
+            let permille = bytes * 1000 / 30 / rate;
+            assert!((95..=105).contains(&permille), "{permille} with {callers_count} on {rate}");
+        }
     }
 
     /// Other producers saturate the device. Returns the MB/s of compaction and of tiering.

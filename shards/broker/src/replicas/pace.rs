@@ -22,6 +22,9 @@ pub(super) struct Pace {
     sent_at: Mono,
     /// Those of the last two fetches. The shorter one counts, so that a single hiccup changes nothing.
     round_trips: [Duration; 2],
+    /// The responses since the last one that had to wait. The size limit doubles with each, from
+    /// [`RESPONSE_SIZE_MIN`]. A wait is bounded, so fetchers with full responses would take a whole disk.
+    unpaused_count: u32,
     /// The recently fetched records minus twice the committed ones.
     gain: f64,
 }
@@ -32,13 +35,16 @@ impl Pace {
     pub fn on_fetch(&mut self, now: Mono, is_busy: bool) -> i32 {
         self.sent_at = now;
         let round_trip_ms = self.round_trips[0].min(self.round_trips[1]).as_millis() as u64;
-        let size = i32::try_from((round_trip_ms * BYTES_PER_MS_MIN).max(RESPONSE_SIZE_MIN));
-        size.ok().filter(|_| is_busy && self.gain >= 0.0).unwrap_or(i32::MAX)
+        let busy_size =
+            if is_busy { (round_trip_ms * BYTES_PER_MS_MIN).max(RESPONSE_SIZE_MIN) } else { u64::MAX };
+        let size = i32::try_from(busy_size.min(RESPONSE_SIZE_MIN << self.unpaused_count.min(16)));
+        size.ok().filter(|_| self.gain >= 0.0).unwrap_or(i32::MAX)
     }
 
     /// The budgets allow the next fetch at `allowed_at`.
     pub fn on_response(&mut self, now: Mono, allowed_at: Mono) {
         self.paused_until = if self.gain >= 0.0 { allowed_at } else { now };
+        self.unpaused_count = if allowed_at > now { 0 } else { self.unpaused_count.saturating_add(1) };
         self.round_trips = [now.since(self.sent_at), self.round_trips[0]];
         self.gain = self.gain.min(self.gain * DECAY);
     }
@@ -74,7 +80,12 @@ mod tests {
 
     #[test]
     fn catch_up_on_an_idle_broker_fetches_full_responses() {
-        assert_eq!(run(false, 10, 0, 0), (1000, 10_240));
+        assert_eq!(run(false, 10, 0, 0), (995, 10_240));
+    }
+
+    #[test]
+    fn catch_up_that_has_to_wait_fetches_small_responses_on_any_broker_and_network() {
+        assert_eq!([run(false, 1, 99, 0), run(true, 50, 50, 0)], [(2, 256); 2]);
     }
 
     #[test]
