@@ -209,7 +209,8 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     }
     let mut setup = setup(&parts, Arc::clone(&disk));
     setup.devices = devices;
-    setup.gates = real_disk.gates();
+    let has_gate = parts.config.own.has_disk_gate;
+    setup.gates = if has_gate { real_disk.gates() } else { Vec::new() };
     let tls = Stores::start(&parts.config, &parts.https, parts.resolve, &parts.notify);
     let tls = Arc::new(tls.map_err(AssembleError::Tls)?);
     setup.tls = Arc::clone(&tls);
@@ -238,7 +239,10 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     let identity = identity::read(origin, &*disk, &mut log_line);
     let mut identity = identity.map_err(AssembleError::Dirs)?;
     identity.shared.retention_hold = parts.retention_hold;
-    identity.dirs.iter().for_each(|dir| real_disk.watch(&dir.path, &dir.activity, &dir.budget));
+    identity
+        .dirs
+        .iter()
+        .for_each(|dir| real_disk.watch(&dir.path, &dir.activity, has_gate.then_some(&dir.budget)));
     let log_dirs = identity.dirs.iter().map(|dir| LogDirSetup {
         device: (!dir.is_lost()).then(|| disk.device_of(&dir.path)),
         activity: Arc::clone(&dir.activity),

@@ -391,10 +391,11 @@ impl RealDisk {
         gates.into_values().collect()
     }
 
-    /// Counts the operations in the log dir `path` from now on, and has its gate pace `budget`.
-    pub(crate) fn watch(&self, path: &Path, activity: &Arc<DirActivity>, budget: &Arc<DiskBudget>) {
-        if let Some((_, volume)) = self.volumes.iter().find(|(dir, _)| dir == path) {
-            volume.activity.get_or_init(|| Arc::clone(activity));
+    /// Counts the operations in the log dir `path` from now on. Its gate works only with a `budget` to pace.
+    pub(crate) fn watch(&self, path: &Path, activity: &Arc<DirActivity>, budget: Option<&Arc<DiskBudget>>) {
+        let Some((_, volume)) = self.volumes.iter().find(|(dir, _)| dir == path) else { return };
+        volume.activity.get_or_init(|| Arc::clone(activity));
+        if let Some(budget) = budget {
             volume.gate.budget.get_or_init(|| Arc::clone(budget));
             volume.gate.poll();
         }

@@ -46,7 +46,7 @@ type Change = Box<dyn FnOnce(&mut State, Mono) + Send>;
 
 #[derive(Default)]
 pub struct Gate {
-    /// Set once the log dirs are loaded, and never for a device that has only the metadata log.
+    /// Set once the log dirs are loaded, unless the gate is off or the device has only the metadata log.
     pub budget: OnceLock<Arc<DiskBudget>>,
     state: Mutex<State>,
     changes: SegQueue<Change>,

@@ -432,7 +432,7 @@ fn opening_an_existing_file_is_no_progress_of_its_log_dir() {
     std::fs::create_dir_all(&dir).unwrap();
     let (disk, activity) =
         (RealDisk::with_volumes([(dir.clone(), Volume::new(&dir, 1, 0))]), Arc::<DirActivity>::default());
-    disk.watch(&dir, &activity, &Arc::default());
+    disk.watch(&dir, &activity, None);
     let _hung = activity.begin(Operation::Write);
     let progress = [storage::OpenMode::Create, storage::OpenMode::Write].map(|mode| {
         disk.open(&dir.join("a"), mode).unwrap();

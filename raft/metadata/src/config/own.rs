@@ -8,6 +8,7 @@ use super::{Props, slow_requests};
 
 pub const TELEMETRY: &str = "corelog.client.telemetry";
 pub const WATCHDOG: &str = "corelog.watchdog";
+pub const DISK_GATE: &str = "corelog.disk.gate";
 pub const TAIL: &str = "corelog.tail.bytes";
 pub const SCRUB_RATE: &str = "corelog.scrub.bytes.per.second";
 pub const SCRUB_INTERVAL: &str = "corelog.scrub.interval.ms";
@@ -21,6 +22,7 @@ pub struct OwnConfig {
     /// Whether clients may push their metrics (KIP-714).
     pub takes_telemetry: bool,
     pub has_watchdog: bool,
+    pub has_disk_gate: bool,
     pub tail_size_max: Option<u64>,
     /// 0 turns scrubbing off.
     pub scrub_bytes_per_second: u64,
@@ -44,6 +46,7 @@ impl OwnConfig {
         Ok(Self {
             takes_telemetry: flag(props, TELEMETRY)?.unwrap_or(false),
             has_watchdog: flag(props, WATCHDOG)?.unwrap_or(true),
+            has_disk_gate: flag(props, DISK_GATE)?.unwrap_or(true),
             tail_size_max: parse(props, TAIL, "Must be a number of bytes, 0 or more", |it| it.parse().ok())?,
             scrub_bytes_per_second: natural(SCRUB_RATE)?.map_or(8 << 20, i64::unsigned_abs),
             scrub_interval_ms: natural(SCRUB_INTERVAL)?.unwrap_or(7 * 24 * 3_600_000),

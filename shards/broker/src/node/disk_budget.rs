@@ -6,7 +6,7 @@
 //! capacity that clients leave, without a rate.
 //!
 //! Invariants:
-//! - A device without recent appends for clients delays nothing.
+//! - A device without recent appends for clients delays nothing. With `corelog.disk.gate=false`, none counts.
 //! - Compaction and tiering keep up with the appends to their own topics. Catch-ups (`replicas/pace.rs`) and
 //!   moves (`partitions/maintenance/moves.rs`) see to that themselves.
 //! - Catch-ups and moves together get at least a tenth of the device, however many of them run.
@@ -171,7 +171,7 @@ impl Node {
     /// Counts bytes that were appended for producers to a log with this config.
     #[inline]
     pub fn on_appended(&mut self, now: Mono, dir: u16, config: &LogConfig, bytes: u64) {
-        if self.dirs.is_report_due(now, dir) {
+        if self.dirs.is_report_due(now, dir) && self.identity.config.own.has_disk_gate {
             self.disk_budget(dir).on_appended(now);
         }
         if config.has_gaps || config.tiering.is_some() {

@@ -50,6 +50,13 @@ fn an_append_makes_the_budget_apply_to_all_log_dirs_of_the_device() {
 }
 
 #[test]
+fn no_append_makes_the_budget_apply_with_the_gate_off() {
+    let mut rig = with_topic(&[("corelog.disk.gate", "false")]);
+    rig.produce_sized("t", 0, 1);
+    assert!(!budget(&rig).applies(rig.now().mono));
+}
+
+#[test]
 fn a_slow_sync_is_logged_unless_the_host_has_paused() {
     for is_paused in [false, true] {
         let mut rig = with_topic(&[]);

@@ -13,7 +13,7 @@ fn watch(core: &Core) -> [Arc<DiskBudget>; 2] {
     ["a", "b"].map(|name| {
         let budget = Arc::<DiskBudget>::default();
         budget.on_appended(clock::mono().after_ms(3_600_000));
-        core.disk.watch(&core.dir.join(name), &Arc::default(), &budget);
+        core.disk.watch(&core.dir.join(name), &Arc::default(), Some(&budget));
         budget
     })
 }
@@ -88,7 +88,7 @@ fn only_large_cold_bulk_reads_wait_and_only_for_their_own_device() {
 #[test]
 fn no_read_waits_on_a_device_without_producers() {
     let mut core = Core::new("gate-idle", EXT4);
-    core.disk.watch(&core.dir.join("a"), &Arc::default(), &Arc::default());
+    core.disk.watch(&core.dir.join("a"), &Arc::default(), Some(&Arc::default()));
     let file = sparse(&core, "a/0");
     (0..20).for_each(|index| core.files.read(Token::NONE, file.clone(), index * MIB, PIECE, true));
     assert_eq!(start_all(&mut core), 20);

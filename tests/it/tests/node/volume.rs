@@ -1,5 +1,5 @@
 //! A node whose log dirs are on a simulated cloud volume: the volume's queue stays short, and no write error
-//! of write-back is lost.
+//! of write-back is lost, with or without the gate.
 
 use ::volume::{FileSystem, Limits, Options, Volume};
 use client::{Connection, FetchOptions};
@@ -7,6 +7,7 @@ use it::cluster::wait_until;
 use it::folder::Folder;
 use it::node::Node;
 use it::scrape::Scrape;
+use it::tmpfs::Tmpfs;
 use protocol::records::BatchBuilder;
 use protocol::{ErrorCode, Offset, Timestamp};
 use std::fs::{self, File};
@@ -30,6 +31,7 @@ const SLOW: Limits = Limits {
 const OBSERVED: Duration = Duration::from_secs(2);
 /// The gate keeps up to about 2 MiB in flight here. Without it, a burst keeps over 8 MiB.
 const QUEUE_BYTES_MAX: u64 = 4 << 20;
+const GATE_OFF: (&str, &str) = ("corelog.disk.gate", "false");
 
 /// Skips the calling test if the machine cannot mount one.
 fn mount(folder: &Folder, file_system: FileSystem) -> Option<Volume> {
@@ -173,16 +175,20 @@ fn bursts_and_cold_reads_keep_the_queue_short_on_glommio() {
     check_queue_stays_short("glommio");
 }
 
-fn check_write_back_error(file_system: FileSystem) {
+/// Without the gate, the kernel's flusher meets the error, and a later sync reports it.
+fn check_write_back_error(file_system: FileSystem, has_gate: bool) {
     const MARKER: &[u8] = b"<not to be kept>";
     let folder = Folder::new("volume");
     let Some(volume) = mount(&folder, file_system) else { return };
     let (failing, healthy) = (volume.path().join("data"), folder.join("healthy"));
-    let checkpoints = [
+    let mut settings = vec![
         ("replica.high.watermark.checkpoint.interval.ms", "100"),
         ("log.flush.offset.checkpoint.interval.ms", "100"),
     ];
-    let (mut node, admin) = start(&folder, [&failing, &healthy], &checkpoints);
+    if !has_gate {
+        settings.extend([GATE_OFF, ("log.flush.interval.messages", "100")]);
+    }
+    let (mut node, admin) = start(&folder, [&failing, &healthy], &settings);
     create_topic(&mut node, "t", 2);
     let partition = i32::from(failing.join("t-1").exists());
     let dir = failing.join(format!("t-{partition}"));
@@ -196,6 +202,9 @@ fn check_write_back_error(file_system: FileSystem) {
     let lost_offset = produce(partition, MARKER).unwrap().base_offset;
     wait_until("the device has failed a write", || {
         let _ = produce(partition, &[b'.'; VALUE_SIZE]);
+        if !has_gate {
+            volume.flush_after(Duration::ZERO);
+        }
         std::thread::sleep(Duration::from_millis(50));
         volume.usage().failed_writes_count > 0
     });
@@ -218,7 +227,7 @@ fn check_write_back_error(file_system: FileSystem) {
     fs::write(&probe, MARKER).and_then(|()| File::open(&probe)?.sync_all()).expect("the device works again");
 
     node.stop();
-    assert_eq!(node.log().matches("write-back failed").count(), 1);
+    assert_eq!(node.log().matches("write-back failed").count(), usize::from(has_gate));
     let names = Vec::from_iter(fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()));
     assert_eq!(names.iter().filter(|path| path.extension().is_some_and(|it| it == "log")).count(), 1);
     let checkpoint = fs::read_to_string(failing.join("recovery-point-offset-checkpoint")).unwrap_or_default();
@@ -229,10 +238,55 @@ fn check_write_back_error(file_system: FileSystem) {
 
 #[test]
 fn write_back_error_takes_the_log_dir_offline_on_ext4() {
-    check_write_back_error(FileSystem::Ext4);
+    check_write_back_error(FileSystem::Ext4, true);
 }
 
 #[test]
 fn write_back_error_takes_the_log_dir_offline_on_xfs() {
-    check_write_back_error(FileSystem::Xfs);
+    check_write_back_error(FileSystem::Xfs, true);
+}
+
+#[test]
+fn write_error_takes_the_log_dir_offline_with_the_gate_off() {
+    check_write_back_error(FileSystem::Ext4, false);
+    check_write_back_error(FileSystem::Xfs, false);
+}
+
+#[test]
+fn power_cut_with_the_gate_off_keeps_every_record_below_the_recovery_point() {
+    let folder = Folder::new("volume");
+    let (cut, other) = (folder.join("cut"), folder.join("other"));
+    fs::create_dir(&cut).unwrap();
+    let Some(disk) = Tmpfs::ext4_under(&cut, 512) else { return it::skipped("ext4 cannot be mounted here") };
+    let settings =
+        [GATE_OFF, ("log.segment.bytes", "3000000"), ("log.flush.offset.checkpoint.interval.ms", "100")];
+    let (mut node, admin) = start(&folder, [&cut, &other], &settings);
+    create_topic(&mut node, "large", 2);
+    let partition = i32::from(cut.join("large-1").exists());
+    produce_all(connect(node.address()), partition);
+    // The segment has room for five records.
+    let checkpoint = cut.join("recovery-point-offset-checkpoint");
+    let has = |offset| {
+        fs::read_to_string(&checkpoint).is_ok_and(|it| it.contains(&format!("large {partition} {offset}\n")))
+    };
+    wait_until("the rolled segment is synced", || has(5));
+    assert_eq!(Scrape::of(admin).sum("corelog_log_diskbudget_backgroundbytespersec", &[]), 0.0);
+
+    node.kill();
+    disk.cut_power();
+    // The node tells a reboot by the boot id in its lock file.
+    let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap();
+    let lock = fs::read_to_string(cut.join(".lock")).unwrap_or_default();
+    fs::write(cut.join(".lock"), lock.replace(boot.trim(), "00000000-0000-4000-8000-000000000000")).unwrap();
+    node.start();
+    node.wait_for_leaders("large", 2);
+    let mut connection = connect(node.address());
+    let end =
+        connection.produce("large", partition, &batch(b"after"), &Default::default()).unwrap().base_offset;
+    assert!((5..=RECORDS_COUNT).contains(&end.0), "{end:?}");
+    for offset in 0..end.0 {
+        let fetched = connection.fetch("large", partition, Offset(offset), &FetchOptions::default()).unwrap();
+        assert!(fetched.records[0].value == Some(value(partition, offset)), "offset {offset}");
+    }
+    node.kill();
 }
