@@ -92,6 +92,21 @@ fn catch_up_waits_for_the_disk_budgets_of_the_leader_and_the_follower() {
 }
 
 #[test]
+fn catch_up_on_recent_records_waits_for_the_leaders_disk_only_if_they_were_evicted() {
+    for is_cached in [false, true] {
+        let mut pair = Pair::new(&[("replica.fetch.max.bytes", "70"), ("corelog.tail.bytes", "0")]);
+        pair.apply(&[isr(&[1])]);
+        write(&mut pair.one, "a b c d e");
+        pair.one.hold().evictions = is_cached;
+        congest(&pair.one);
+        pair.pass(500);
+        assert_eq!(log(&pair.two).len(), if is_cached { 350 } else { 140 });
+        decongest(&pair.one);
+        pair.agree_on("0@5 1@5 2@5 3@5 4@5");
+    }
+}
+
+#[test]
 fn catch_up_below_min_isr_waits_for_no_disk_budget() {
     for side in [(|pair| &pair.one) as fn(&Pair) -> &Rig, |pair| &pair.two] {
         assert_eq!(log(&congested(side, "2").two).len(), 350);

@@ -213,6 +213,12 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
             if has_remote {
                 remote::attach(&mut fetch);
             }
+            // Recent records may have been evicted, and a catch-up is paced only for its cold ranges.
+            if fetch.is_catch_up && cx.node.identity.dirs.iter().any(|dir| dir.budget.load().wait_ms > 0) {
+                let results = fetch.entries.iter_mut().flat_map(|entry| &mut entry.result);
+                let plans = results.filter(|result| result.tail.is_none()).flat_map(|it| &mut it.plan);
+                plans.for_each(|plan| plan.is_checked |= std::mem::take(&mut plan.resident));
+            }
             if fetch.entries.iter().any(FetchEntry::is_cold) {
                 check_cache_or_read(cx, &mut fetch);
             }
