@@ -9,7 +9,7 @@ use std::io::{self, ErrorKind};
 use protocol::Offset;
 
 use super::open::Files;
-use super::recover::{ReplayBatch, walk_headers};
+use super::recover::{Crc, ReplayBatch, walk_headers};
 use crate::checker::{Checker, CorruptBatch};
 use crate::file::{Disk, FileRef, read_full};
 use crate::log::{ClosedSegment, Hole};
@@ -114,8 +114,8 @@ fn snapshot_at_end(disk: &dyn Disk, closed: &ClosedSegment) -> io::Result<Vec<u8
     let first = files.bases.partition_point(|base| *base <= from).saturating_sub(1);
     for &base in files.bases[first..].iter().take_while(|base| **base < closed.end) {
         let size = files.entry(base, names::LOG).map_or(0, |entry| entry.len as u32);
-        walk_headers(disk, &closed.dir, base..closed.end, size, &[], true, |position, header, bytes| {
-            if let Some(batch) = ReplayBatch::of(position, header, bytes).filter(|batch| batch.last >= from) {
+        walk_headers(disk, &closed.dir, base..closed.end, size, &[], Crc::Always, |at, header, bytes| {
+            if let Some(batch) = ReplayBatch::of(at, header, bytes).filter(|batch| batch.last >= from) {
                 producers.apply(&batch.info, batch.base, None, false);
             }
         })?;

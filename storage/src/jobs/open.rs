@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use protocol::{Map, Offset, ProducerId, Timestamp};
 
 use super::perform::{ignore_missing, write_snapshot_unless_full};
-use super::recover::walk_headers;
+use super::recover::{Crc, walk_headers};
 use super::{check, gaps, hole_marks, recover, replay, truncate};
 use crate::config::LogConfig;
 use crate::epochs::Epochs;
@@ -634,7 +634,7 @@ fn distrust_missing_txnindexes(
         let may_have_begun = !has_gaps && before.is_none() && base > Offset::ZERO;
         let mut aborts = false;
         let size = opened.segment.tip.size;
-        walk_headers(disk, &files.dir, base..opened.end, size, holes, false, |_, header, bytes| {
+        walk_headers(disk, &files.dir, base..opened.end, size, holes, Crc::Never, |_, header, bytes| {
             if header.transactional() && !header.control() {
                 begun.insert(header.producer_id, ());
             } else if let Some(marker) = header.info(bytes).marker {
@@ -787,7 +787,7 @@ fn walk_epochs(disk: &dyn Disk, segments: &Segments, dir: &Path, end: Offset) ->
     let mut epochs = Epochs::default();
     for Opened { segment, end, .. } in segments.loaded.iter().take_while(|it| it.segment.base < end) {
         let (offsets, size) = (segment.base..*end, segment.tip.size);
-        walk_headers(disk, dir, offsets, size, &segments.holes, false, |_, header, _| {
+        walk_headers(disk, dir, offsets, size, &segments.holes, Crc::Never, |_, header, _| {
             if header.magic == 2 && epochs.latest().is_none_or(|latest| latest.epoch < header.epoch) {
                 epochs.assign(header.epoch, header.base);
             }

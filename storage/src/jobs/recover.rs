@@ -8,6 +8,7 @@
 //! On a full disk the indexes cannot be written, but the log must stay readable. Look-ups then scan the
 //! segment, and the next startup rebuilds the missing files.
 
+use std::cell::Cell;
 use std::io;
 use std::ops::Range;
 use std::path::Path;
@@ -229,16 +230,23 @@ fn is_zeros(file: &dyn File, len: u64) -> io::Result<bool> {
     Ok(true)
 }
 
+/// The batches whose CRC a scan checks. In a replay, a corrupt header could leave a transaction open.
+pub(super) enum Crc<'a> {
+    Never,
+    Always,
+    /// All while the cell says that a transaction is open, and otherwise those that are not plain.
+    OfTransactions(&'a Cell<bool>),
+}
+
 /// Calls `visit` with the position, header and first bytes of each batch in a segment with these offsets,
-/// outside its holes. Returns the other corruption that it has passed. A replay needs `checks_crc`, since a
-/// corrupt header could open a transaction that nothing ends. The file of an empty segment may be gone.
+/// outside its holes. Returns the other corruption that it has passed. An empty segment's file may be gone.
 pub(super) fn walk_headers(
     disk: &dyn Disk,
     dir: &Path,
     Range { start: base, end }: Range<Offset>,
     len: u32,
     holes: &[Hole],
-    checks_crc: bool,
+    crc: Crc<'_>,
     mut visit: impl FnMut(u64, &Header, &[u8]),
 ) -> io::Result<Vec<Hole>> {
     let (mut found, mut next, mut size) = (Vec::new(), base, 0);
@@ -252,6 +260,8 @@ pub(super) fn walk_headers(
             next = next.max(hole_end);
         }
         let at = walk.position();
+        let checks_crc = matches!(crc, Crc::Always)
+            || matches!(crc, Crc::OfTransactions(open) if open.get() || !walk.is_plain(next..end, size)?);
         let is_valid =
             |it: &Header, bytes| first_offset(it) >= next && it.last < end && it.crc_matches(bytes);
         match if checks_crc { walk.next_whole_from(next)? } else { walk.next_header_after(size)? } {

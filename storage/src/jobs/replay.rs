@@ -4,7 +4,7 @@
 //! Also finds the aborted transactions of segments whose indexes are rebuilt. As in Kafka, each is replayed
 //! from the newest snapshot before it, which knows the markers in earlier holes.
 //!
-//! A corrupt batch that the replay meets becomes a hole, whose repair corrects the producer state.
+//! A corrupt batch that could affect a transaction becomes a hole, whose repair corrects the producer state.
 //!
 //! Deletes snapshots that are beyond the log end, below the log start, corrupt, or not at a segment's base
 //! offset (except the newest, which a clean shutdown leaves at the log end). If all records were deleted, the
@@ -13,6 +13,7 @@
 //! No producer expires here. Expiration uses record timestamps, which may be years old in a batch that was
 //! just sent, and a retry across this restart must be deduplicated. The log expires producers later.
 
+use std::cell::Cell;
 use std::io;
 use std::ops::Range;
 
@@ -22,7 +23,7 @@ use super::check::read_txnindex;
 use super::hole_marks;
 use super::open::{Effort, Files, OpenRules, Segments};
 use super::perform::{ignore_missing, write_snapshot_unless_full};
-use super::recover::{ReplayBatch, walk_headers};
+use super::recover::{Crc, ReplayBatch, walk_headers};
 use super::refill::{Edge, refill};
 use crate::file::Disk;
 use crate::names;
@@ -161,6 +162,7 @@ fn replay(
         let is_lost = |marker| !opened.rebuilt || own_holes().any(|hole| hole.contains(marker));
         let mut lost = old.iter().filter(|txn| is_lost(txn.last)).peekable();
         let mut aborted = Vec::new();
+        let is_open = Cell::new(producers.ongoing().next().is_some());
         let mut apply = |batch: &ReplayBatch| {
             while let Some(txn) = lost.next_if(|txn| txn.last < batch.base) {
                 producers.apply_lost_abort(txn);
@@ -169,14 +171,15 @@ fn replay(
             if batch.last >= start {
                 edge.get_or_insert((number, u64::from(batch.position)));
                 aborted.extend(producers.apply(&batch.info, batch.base, Some((base, batch.position)), false));
+                is_open.set(producers.ongoing().next().is_some());
             }
         };
         let corrupt = if let Some(replay_batches) = &opened.replay_batches {
             replay_batches.iter().for_each(apply);
             Vec::new()
         } else {
-            let checks_crc = !opened.is_checked;
-            walk_headers(disk, &files.dir, base..opened.end, size, holes, checks_crc, |at, header, bytes| {
+            let crc = if opened.is_checked { Crc::Never } else { Crc::OfTransactions(&is_open) };
+            walk_headers(disk, &files.dir, base..opened.end, size, holes, crc, |at, header, bytes| {
                 ReplayBatch::of(at, header, bytes).iter().for_each(&mut apply);
             })?
         };

@@ -4,11 +4,13 @@ use std::path::Path;
 
 use protocol::Offset;
 use storage::jobs::open::{OpenRules, open_log};
-use storage::{Disk, LogConfig, names};
+use storage::producers::Origin;
+use storage::{Disk, Log, LogConfig, names};
 
 use crate::script::{DIR, path, recover, rot, write, written};
-use crate::support::{log_of, options};
-use crate::transactions::aborted;
+use crate::support::mem::MemDisk;
+use crate::support::{batch, fresh, log_of, options};
+use crate::transactions::{aborted, append};
 
 #[test]
 fn the_truncation_of_a_torn_tail_keeps_the_aborts_of_a_segment_without_indexes() {
@@ -69,4 +71,54 @@ fn recovery_replays_a_run_of_corrupt_snapshots_once() {
     };
     let [few, many] = [20, 80].map(pages);
     assert!(many < 5 * few, "{few} pages, then {many}");
+}
+
+/// Opens a log whose segments below `synced_end` need no recovery, after its snapshots were removed.
+fn open_without_snapshots(disk: &MemDisk, synced_end: i64) -> Log {
+    let snapshots = disk.files().into_keys().filter(|it| it.to_string_lossy().ends_with("snapshot"));
+    snapshots.for_each(|it| disk.remove_file(&it).unwrap());
+    let rules = options(&LogConfig::default(), false, Offset(synced_end));
+    let mut log = log_of(open_log(disk, Path::new(DIR), &rules).unwrap().0, &rules.config);
+    log.on_high_watermark(log.end());
+    log
+}
+
+#[test]
+fn a_startup_without_snapshots_reads_only_the_headers_outside_transactions() {
+    let disk = MemDisk::default();
+    let mut log = fresh(&disk, &LogConfig::default());
+    for _ in 0..2 {
+        write(&mut log, &disk, "d1 a1");
+        (0..10).for_each(|_| {
+            _ = append(&mut log, &disk, Origin::Coordinator, batch(1, 1 << 20, 900_000)).unwrap()
+        });
+        write(&mut log, &disk, "|");
+    }
+    write(&mut log, &disk, "p");
+    let before = disk.read_pages();
+    assert_eq!(aborted(&open_without_snapshots(&disk, 25)), [(1, 0, 1), (1, 12, 13)]);
+    let pages_count = disk.read_pages() - before;
+    assert!(pages_count < 1_000, "{pages_count} of 5,000 pages");
+}
+
+#[test]
+fn a_startup_without_snapshots_finds_a_header_that_would_mislead_its_replay() {
+    let size = batch(1, 5, 900_000).len();
+    // The second batch's base offset, length and attributes, and the attributes of a marker.
+    for (script, position, bits) in [
+        ("p p p p | p", size + 7, 2),
+        ("p p p p | p", size + 7, 1),
+        ("p p p p | p", size + 11, 2),
+        ("p p p p | p", size + 22, 0x10),
+        ("p p p p | p", size + 22, 0x20),
+        ("d1 c1 p p | p", size + 22, 0x30),
+    ] {
+        let disk = written(script);
+        let mut bytes = disk.files()[&path(0, names::LOG)].clone();
+        bytes[position] ^= bits;
+        disk.put(&path(0, names::LOG), bytes);
+        let log = open_without_snapshots(&disk, 5);
+        let holes = Vec::from_iter(log.holes().iter().map(|it| (it.from.0, it.end.0, it.position as usize)));
+        assert_eq!(holes, [(1, 2, size)], "{script}, {position}, {bits}");
+    }
 }

@@ -17,7 +17,7 @@ use protocol::Offset;
 
 use super::clean::copy::Copy;
 use super::clean::{CleanError, SPARE_BYTES, STEP_BYTES, open_source};
-use super::recover::walk_headers;
+use super::recover::{Crc, walk_headers};
 use super::walk::{Step, Walk};
 use super::{hole_marks, replace};
 use crate::batch::Header;
@@ -370,7 +370,7 @@ pub fn compacted_end(
         |from| source.holes.iter().fold(from, |from, it| if it.contains(from) { it.end } else { from });
     let (mut next, mut found) = (source.id.base, None);
     let Source { size, holes, .. } = source;
-    let corrupt = walk_headers(disk, dir, next..end, *size, holes, false, |_, header, _| {
+    let corrupt = walk_headers(disk, dir, next..end, *size, holes, Crc::Never, |_, header, _| {
         if header.is_compacted() {
             found = Some(header.last.plus(1));
         } else if header.base > pass(next) {

@@ -17,7 +17,7 @@ use crate::batch::Header;
 use crate::file::{Disk, OpenMode, with_suffix};
 use crate::jobs::open::SNAPSHOT_BYTES_MAX;
 use crate::jobs::perform::{ignore_missing, rename_with_reserve};
-use crate::jobs::recover::walk_headers;
+use crate::jobs::recover::{Crc, walk_headers};
 use crate::log::clean::Source;
 use crate::log::repair::{LaterSegment, Refilled, RepairPlan};
 use crate::producers::Producers;
@@ -171,7 +171,7 @@ impl Replay {
         let Source { id, size, holes, .. } = source;
         self.unread.extend(holes.iter().filter(|it| it.from < end).map(|it| it.from..it.end.min(end)));
         let apply = |_, header: &Header, batch: &[u8]| self.apply(header, batch);
-        let corrupt = walk_headers(disk, dir, id.base..end, *size, holes, true, apply)?;
+        let corrupt = walk_headers(disk, dir, id.base..end, *size, holes, Crc::Always, apply)?;
         self.unread.extend(corrupt.iter().map(|hole| hole.from..hole.end));
         Ok(())
     }
