@@ -96,8 +96,7 @@ pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, Stri
     Ok(Bucket::new(client, peer, renewal).with_batch_deletes())
 }
 
-/// Rejects a token that does not fit into a header. `object_store` itself fetches those of the Azure CLI and
-/// of Fabric.
+/// Rejects a token that does not fit into a header. `object_store` itself fetches those of the Azure CLI.
 #[derive(Debug)]
 struct Checked(AzureCredentialProvider);
 
@@ -149,14 +148,14 @@ fn of_environment(environment: &Props) -> Result<MicrosoftAzureBuilder, String> 
     Ok(builder)
 }
 
-/// The issuer of tokens for the identity in the environment: a workload identity, a client secret or a
-/// managed identity. `None` for any other credentials, which `object_store` handles.
+/// The issuer of tokens for the identity in the environment: Fabric, a workload identity, a client secret or
+/// a managed identity. `None` for any other credentials, which `object_store` handles.
 fn issuer(builder: &MicrosoftAzureBuilder, environment: &Props) -> Result<Option<Issuer>, String> {
-    const FABRIC: [Key; 4] = [
-        Key::FabricTokenServiceUrl,
-        Key::FabricWorkloadHost,
-        Key::FabricSessionToken,
-        Key::FabricClusterIdentifier,
+    const FABRIC: [(&str, Key); 4] = [
+        ("x-ms-proxy-host", Key::FabricWorkloadHost),
+        ("x-ms-partner-token", Key::FabricSessionToken),
+        ("x-ms-cluster-identifier", Key::FabricClusterIdentifier),
+        ("x-ms-workload-resource-moniker", Key::FabricClusterIdentifier),
     ];
     let variables = Options::new(environment, "");
     let get = |key: Key| builder.get_config_value(&key);
@@ -176,12 +175,11 @@ fn issuer(builder: &MicrosoftAzureBuilder, environment: &Props) -> Result<Option
     let has_client = has(Key::ClientId) && has(Key::AuthorityId);
     Ok(match get(Key::CredentialType).as_deref().unwrap_or("auto") {
         _ if is_on(builder, Key::UseEmulator) || is_on(builder, Key::SkipSignature) => None,
-        "auto" if FABRIC.into_iter().all(has) => {
-            variables.url(variable(environment, Key::FabricTokenServiceUrl))?;
-            for key in FABRIC {
-                variables.token(variable(environment, key))?;
-            }
-            None
+        "auto" if has(Key::FabricTokenServiceUrl) && FABRIC.into_iter().all(|(_, key)| has(key)) => {
+            let url = variables.url(variable(environment, Key::FabricTokenServiceUrl))?.unwrap_or_default();
+            FABRIC.iter().try_for_each(|(_, key)| variables.token(variable(environment, *key)).map(drop))?;
+            let headers = FABRIC.map(|(name, key)| (name, get(key).unwrap_or_default())).into();
+            Some(Issuer::Fabric { url: format!("{url}?resource={RESOURCE}"), headers })
         }
         "auto" if has(Key::Token) || has(Key::AccessKey) => None,
         "auto" | "workload_identity" if has_client && has(Key::FederatedTokenFile) => {

@@ -12,6 +12,8 @@ use std::fs::File;
 use std::io::Read;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use chrono::DateTime;
 use hyper::{Method, Request};
 use serde_json::Value;
@@ -39,6 +41,8 @@ pub enum Issuer {
     OAuth { url: String, form: Pairs, assertion_file: Option<String> },
     /// The instance metadata of Azure or Google. The fallback is tried if `url` fails.
     Metadata { url: String, fallback_url: Option<String>, headers: Pairs },
+    /// The token service of Microsoft Fabric, which responds with a bare JWT.
+    Fabric { url: String, headers: Pairs },
 }
 
 /// Temporary credentials. A bearer token has no key.
@@ -55,6 +59,7 @@ impl Issuer {
         | Self::Container { url, .. }
         | Self::Ec2 { url }
         | Self::OAuth { url, .. }
+        | Self::Fabric { url, .. }
         | Self::Metadata { url, .. }) = self;
         url
     }
@@ -63,7 +68,7 @@ impl Issuer {
     pub fn client(&self, http: &Http) -> (Http, &'static str) {
         match self {
             Self::Sts { .. } => (http.clone(), "STS"),
-            Self::OAuth { .. } => (http.clone(), "the token endpoint"),
+            Self::OAuth { .. } | Self::Fabric { .. } => (http.clone(), "the token endpoint"),
             Self::Container { .. } => (http.without_proxy(), "the container's agent"),
             Self::Ec2 { .. } | Self::Metadata { .. } => (http.without_proxy(), "instance metadata"),
         }
@@ -114,6 +119,13 @@ impl Issuer {
                     (json, _) => json,
                 };
                 Grant::of_bearer_token(&json?)
+            }
+            Self::Fabric { url, headers } => {
+                let token = header_value("the access token", Some(&get(http, url, headers).await?))?;
+                let claims = token.split('.').nth(1).and_then(|it| URL_SAFE_NO_PAD.decode(it).ok());
+                let claims: Value = serde_json::from_slice(&claims.unwrap_or_default()).unwrap_or_default();
+                let lifetime = claims["exp"].as_u64().map_or(Duration::from_secs(3600), until);
+                Ok(Grant { key_id: String::new(), secret_key: String::new(), token: Some(token), lifetime })
             }
         }
     }

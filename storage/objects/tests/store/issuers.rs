@@ -3,6 +3,8 @@
 use std::fs;
 use std::time::{Duration, SystemTime};
 
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use chrono::{DateTime, Utc};
 use storage::store::{StoreRequest, StoreResponse};
 
@@ -255,21 +257,44 @@ fn only_sts_and_token_endpoints_are_reached_through_the_proxy() {
     }
 }
 
-/// `object_store` fetches this token itself, as it does the Azure CLI's.
+fn fabric(setup: &Setup) -> String {
+    format!(
+        "{}$AZURE_FABRIC_TOKEN_SERVICE_URL=http://127.0.0.1:{}/t\n$AZURE_FABRIC_WORKLOAD_HOST=h\n\
+         $AZURE_FABRIC_SESSION_TOKEN=s\n$AZURE_FABRIC_CLUSTER_IDENTIFIER=c\n",
+        setup.settings(),
+        setup.issuer.port
+    )
+}
+
 #[test]
 fn token_of_fabric_is_used_if_it_fits_into_a_header() {
     let setup = Setup::new(AzureSecret);
-    let settings = format!(
-        "{}$AZURE_FABRIC_TOKEN_SERVICE_URL=http://127.0.0.1:{}/t\n$AZURE_FABRIC_WORKLOAD_HOST=h\n\
-         $AZURE_FABRIC_SESSION_TOKEN=s\n$AZURE_FABRIC_CLUSTER_IDENTIFIER=c",
-        setup.settings(),
-        setup.issuer.port
-    );
     setup.issuer.state().documents = vec![("", "first".to_owned())];
-    Rig::new(&settings).copy(&setup.segment);
+    Rig::new(&fabric(&setup)).copy(&setup.segment);
     assert!(setup.uses_count("first") > 0);
+    let headers =
+        ["proxy-host: h", "partner-token: s", "cluster-identifier: c", "workload-resource-moniker: c"];
+    assert_eq!(
+        headers.map(|it| setup.issuer.count(&["GET /t?resource=https", &format!("x-ms-{it}")])),
+        [1; 4]
+    );
     setup.issuer.state().documents = vec![("", "a\nb".to_owned())];
-    let rig = Rig::new(&settings);
+    let rig = Rig::new(&fabric(&setup));
     let _deletion = rig.submit(setup.deletion());
-    rig.wait_for_log("the access token is not printable");
+    rig.wait_for_log("the access token is missing or invalid");
+}
+
+/// `object_store` would panic when it adds the lifetime to its clock.
+#[test]
+fn token_of_fabric_may_have_any_expiry() {
+    for exp in ["18446744073709551615", "9223372036854775807", "1e99", "-1"] {
+        let setup = Setup::new(AzureSecret);
+        let token = format!("a.{}.c", URL_SAFE_NO_PAD.encode(format!(r#"{{"exp":{exp}}}"#)));
+        setup.issuer.state().documents = vec![("", token.clone())];
+        for variable in [String::new(), format!("$AZURE_STORAGE_TOKEN={token}")] {
+            let before = setup.uses_count(&token);
+            Rig::new(&(fabric(&setup) + &variable)).copy(&setup.segment);
+            assert!(setup.uses_count(&token) > before, "{exp}");
+        }
+    }
 }
