@@ -81,7 +81,15 @@ impl Log {
     }
 
     pub fn set_lost(&mut self, holes: Vec<Hole>) {
-        self.lost_holes = holes;
+        self.lost_holes.retain(|hole| hole.end <= self.log_start);
+        self.lost_holes.extend(holes);
+    }
+
+    /// Whether `offset` is in a hole, or in a lost one that the log start offset has passed.
+    #[must_use]
+    pub fn lacks(&self, offset: Offset) -> bool {
+        self.holes.iter().any(|it| it.contains(offset))
+            || (offset < self.log_start && self.lost_holes.iter().any(|it| it.contains(offset)))
     }
 
     /// The holes whose records a repair may yet refill.

@@ -446,7 +446,11 @@ impl Partition {
             && produce.end.0 - self.log.synced_end().0 < self.log.config().flush_messages
     }
 
+    /// Fails a batch in a hole: followers and the high watermark pass a lost one without its records.
     fn appended_at(&self, produce: &Produce) -> ShardResponse {
+        if self.log.lacks(produce.base) {
+            return produce.fail(ErrorCode::KafkaStorageError);
+        }
         if produce.is_marker {
             return ShardResponse::WriteMarker(ErrorCode::None, self.progress(produce));
         }

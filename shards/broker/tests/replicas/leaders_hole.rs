@@ -9,8 +9,11 @@ use sim::disk::Crash;
 use sim::rig::Rig;
 use sim::rig::records::partition_in;
 
+use crate::accidents::{restart, segment};
 use crate::repair::{LOST, has_marks};
-use crate::script::{Pair, batches, delete_records, fenced, fetch, log, proposed, row, set, write};
+use crate::script::{
+    Pair, batches, code, delete_records, fenced, fetch, log, of, proposed, row, send, set, write,
+};
 
 const SKIPPED: &str = "the leader's batches are corrupt";
 
@@ -196,4 +199,46 @@ fn compaction_keeps_a_lost_hole_that_ends_the_log_for_a_new_replica() {
     reassign(&mut pair, 7, &[1, 2]);
     pair.pass(5_000);
     assert!(proposed(&mut pair.two).is_some(), "it has all that there is");
+}
+
+/// The follower passes the hole, and the high watermark with it. A hole at offset 0 also moves the log start.
+#[test]
+fn a_produce_and_its_retry_fail_if_the_batch_is_lost_before_a_follower_has_it() {
+    for earlier in ["a b", ""] {
+        let mut pair = Pair::new(&[]);
+        write(&mut pair.one, earlier);
+        pair.pass(100);
+        pair.disconnect();
+        let sent = send(&mut pair.one, 0, -1, of(7), &["v"]);
+        // The leader no longer has the batch in memory.
+        pair.one.pass(9_000);
+        pair.one.disk().rot(&pair.one.path(&segment(0)), Vec::clear);
+        pair.pass(2_000);
+        // The fetch that finds the loss ends with its connection.
+        pair.disconnect();
+        pair.pass(5_000);
+        assert_ne!(pair.one.lines(LOST), 0, "{earlier:?}");
+        let retry = send(&mut pair.one, 0, -1, of(7), &["v"]);
+        assert_eq!([sent, retry].map(|it| code(&mut pair.one, it)), [Some(56); 2], "{earlier:?}");
+        let next = send(&mut pair.one, 0, -1, of(8), &["w"]);
+        pair.pass(1_000);
+        assert_eq!(code(&mut pair.one, next), Some(0), "{earlier:?}");
+    }
+}
+
+#[test]
+fn the_retry_of_a_batch_in_a_hole_succeeds_once_the_hole_is_repaired() {
+    let mut pair = Pair::new(&[]);
+    send(&mut pair.one, 0, -1, of(7), &["v"]);
+    write(&mut pair.one, "b");
+    pair.pass(100);
+    pair.disconnect();
+    restart(&mut pair.one);
+    pair.one.disk().rot(&pair.one.path(&segment(0)), |bytes| bytes[65] ^= 1);
+    row(&mut pair.one, &fetch(0));
+    for expected in [56, 0] {
+        let retry = send(&mut pair.one, 0, 1, of(7), &["v"]);
+        assert_eq!(code(&mut pair.one, retry), Some(expected));
+        pair.pass(3_000);
+    }
 }

@@ -111,6 +111,7 @@ impl Partition {
                 let is_held = !produce.is_marker
                     && (produce.acks == Acks::Leader || (produce.is_idempotent && !has_kafka_follower))
                     && produce.end <= self.log.end()
+                    && !self.log.lacks(produce.base)
                     && matches!(produce.requester.kind, RequesterKind::Client { .. });
                 let epoch = self.log.epochs().epoch_for(Offset(produce.end.0 - 1));
                 let Some(epoch) = epoch.filter(|_| is_held) else {
