@@ -64,7 +64,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::MALFORMED;
     }
     // A single broker has no followers, which spares it the lookups.
-    cx.is_exclusive = gather.acks == -1
+    cx.is_exclusive |= gather.acks == -1
         && cx.node.image.brokers.len() > 1
         && is_unsafe_to_pipeline(cx.node, &body, &planned);
     dispatch(cx, body, &mut gather, &planned);
@@ -117,6 +117,9 @@ fn plan(
                 gather.fill(entry, error_response(ErrorCode::InvalidRecord, None));
                 continue;
             };
+            // If the sync stalls or fails, every batch that waits for it is retried and stored twice.
+            cx.is_exclusive |=
+                known.config.flush_messages < i64::MAX && request.acks != 0 && lacks_producer_id(records);
             planned.push(PlannedBatch {
                 entry,
                 key: PartitionKey { topic: known.id, partition: PartitionIndex(partition.index) },
@@ -168,10 +171,12 @@ fn is_unsafe_to_pipeline(node: &Node, body: &[u8], planned: &[PlannedBatch]) -> 
         node.image.partition(key.topic, key.partition).map_or(&[][..], |it| &it.replicas[..])
     };
     let kafka = &node.identity.shared.kafka_followers;
-    planned.iter().any(|&PlannedBatch { key, at, len, .. }| {
-        BatchView::parse(&body[at..at + len]).is_ok_and(|batch| batch.producer_id().0 < 0)
-            && replicas(key).len() > 1
-    }) || (!kafka.is_unused() && planned.iter().any(|batch| kafka.contains_any(replicas(batch.key))))
+    planned.iter().any(|it| lacks_producer_id(&body[it.at..it.at + it.len]) && replicas(it.key).len() > 1)
+        || (!kafka.is_unused() && planned.iter().any(|batch| kafka.contains_any(replicas(batch.key))))
+}
+
+fn lacks_producer_id(records: &[u8]) -> bool {
+    BatchView::parse(records).is_ok_and(|batch| batch.producer_id().0 < 0)
 }
 
 /// Whether the first batch is complete and transactional.

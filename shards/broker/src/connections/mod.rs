@@ -5,8 +5,8 @@
 //! - Responses are sent in request order.
 //! - A Produce may start while earlier Produces are in flight. Any other request waits until all earlier ones
 //!   are complete.
-//! - No request starts behind a Produce whose retry would be a duplicate while it waits for followers. A lost
-//!   response then duplicates one request, as on Kafka, and not all that the followers have fetched.
+//! - No request starts behind a Produce whose retry would be a duplicate while it waits for followers or a
+//!   sync. A lost response then duplicates one request, as on Kafka, and not all that were written.
 //! - No request starts while a job validates a batch of the connection.
 //! - A throttled connection is muted until its throttle time has passed (KIP-219). Frames that have already
 //!   arrived still start and extend that time, since queuing them would hold memory that other clients need.

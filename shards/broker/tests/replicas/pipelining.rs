@@ -123,7 +123,7 @@ fn queued_produces_without_idempotence_are_dropped_once_a_disconnect_is_noticed(
     assert_eq!(batches_count(&pair.one), 2);
 }
 
-/// The first Produce of each connection waits for a follower or for its sync.
+/// The first Produce of each connection waits for a follower or for its write.
 #[test]
 fn produces_are_pipelined_with_idempotence_or_acks_1_or_one_replica() {
     let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 1);
@@ -132,11 +132,35 @@ fn produces_are_pipelined_with_idempotence_or_acks_1_or_one_replica() {
 
     for (acks, replicas) in [(1, &[1, 2][..]), (-1, &[1])] {
         let mut rig = broker_of(1, Shape::with(&[]), replicas, 1);
-        rig.apply(&[set("flush.messages", "1")]);
-        send(&mut rig, 0, 1, BatchBuilder::new(Offset(0)), &["creates the segment"]);
-        rig.hold().syncs = true;
+        rig.hold().appends = true;
         let sent = without_idempotence(&mut rig, acks);
-        assert_eq!((responses(&mut rig, &sent).as_str(), batches_count(&rig)), ("", 5), "acks={acks}");
+        // This batch is planned after all that have started.
+        let other = send(&mut rig, 0, 1, BatchBuilder::new(Offset(0)), &["v"]);
+        assert_eq!(responses(&mut rig, &sent), "", "acks={acks}");
+        rig.release();
+        assert_eq!(responses(&mut rig, &[other]), "0@4", "acks={acks}");
+    }
+}
+
+/// If the sync stalled until the leader was replaced, the producer would retry all that were written.
+#[test]
+fn produces_without_idempotence_are_not_pipelined_behind_a_sync() {
+    for (acks, replicas, flush_messages, written_count) in [
+        (Some(1), &[1, 2][..], "1", 1),
+        (Some(1), &[1, 2], "2", 1),
+        (Some(-1), &[1], "1", 1),
+        (Some(0), &[1, 2], "1", 4),
+        (None, &[1, 2], "1", 4),
+    ] {
+        let mut rig = broker_of(1, Shape::with(&[]), replicas, 1);
+        rig.apply(&[set("flush.messages", flush_messages)]);
+        (0..3).for_each(|_| _ = send(&mut rig, 0, 1, BatchBuilder::new(Offset(0)), &["v"]));
+        rig.hold().syncs = true;
+        match acks {
+            Some(acks) => without_idempotence(&mut rig, acks),
+            None => pipeline(&mut rig, 4, 30_000),
+        };
+        assert_eq!(batches_count(&rig), 3 + written_count, "{acks:?} {flush_messages}");
     }
 }
 
@@ -207,7 +231,7 @@ fn replaced_during_a_sync(fetch_offset: i64) -> (Rig, Vec<Produced>) {
     rig.apply(&[set("flush.messages", "1")]);
     send(&mut rig, 0, 1, BatchBuilder::new(Offset(0)), &["creates the segment"]);
     rig.hold().syncs = true;
-    let sent = without_idempotence(&mut rig, 1);
+    let sent = Vec::from_iter((0..4).map(|_| send(&mut rig, 0, 1, BatchBuilder::new(Offset(0)), &["v"])));
     fetch_as(&mut rig, 2, "node-2", fetch_offset);
     fetch_as(&mut rig, 3, "node-3", 5);
     rig.apply(&[partition_in(6, 1, 0, &ALL, &ALL, 2)]);
