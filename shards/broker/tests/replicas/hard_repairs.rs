@@ -109,6 +109,22 @@ fn readers_wait_for_a_replica_that_has_records_of_the_hole_and_a_hole_of_its_own
     }
 }
 
+/// A reassignment away from broker 2 would delete the only copy of offset 2.
+#[test]
+fn the_log_advises_an_election_if_the_awaited_replica_is_in_sync() {
+    for (members, is_advised) in [(&[1, 2][..], true), (&[1], false)] {
+        let mut pair = compacted(&[&[0], &[1, 2], &[3, 5], &[6]], &[&[0], &[1], &[2], &[3, 5], &[6]]);
+        pair.apply(&[isr(members)]);
+        lose(&mut pair.two, &[1]);
+        lose(&mut pair.one, &[1]);
+        pair.pass(5_000);
+        let line = pair.one.seen().lines.iter().find(|line| line.starts_with(WAITS)).expect("readers wait");
+        assert_eq!([line.contains("elect"), line.contains("reassign")], [is_advised, !is_advised], "{line}");
+        pair.elect(2, 7);
+        assert_eq!(errors(&mut pair.two, [2]), [0]);
+    }
+}
+
 #[test]
 fn readers_wait_for_a_follower_whose_log_ends_within_the_hole() {
     let mut pair = unconnected(&[&[0], &[1, 2, 3], &[4, 6], &[7]], &[&[0], &[1, 2]]);
@@ -502,4 +518,24 @@ fn an_io_error_in_a_repair_leaves_the_log_dir_online_and_a_repeated_one_moves_th
         let lines = ["log dir failed", REPAIRED, RESIGNS].map(|it| pair.one.lines(it));
         assert_eq!(lines, [0, 1, usize::from(is_lasting)]);
     }
+}
+
+#[test]
+fn a_leader_that_is_elected_again_retries_its_repair_at_once() {
+    let mut pair = with_corrupt(&[], &[1]);
+    assert_eq!(errors(&mut pair.one, [1]), [56]);
+    pair.one.pass(100);
+    // The ninth attempt fails after 5 s, and the tenth is due after 10 s.
+    for _ in 0..650 {
+        pair.one.fail_next(Kind::Read, &segment(0), Reason::Broken);
+        pair.pass(10);
+    }
+    pair.one.heal();
+    for leader in [2, 1] {
+        pair.disconnect();
+        pair.apply(&[partition_in(60 - leader, 1, 0, &[1, 2], &[1, 2], leader)]);
+        pair.pass(100);
+    }
+    pair.pass(500);
+    assert_eq!((pair.one.lines(REPAIRED), errors(&mut pair.one, [1])), (1, [0]));
 }

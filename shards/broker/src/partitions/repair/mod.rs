@@ -36,7 +36,7 @@ use crate::partitions::lifecycle::Entry;
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::partition::Role;
 use crate::partitions::{Partitions, hole_fields};
-use run::{Outcome, Run};
+use run::{Outcome, RESIGN_INTERVAL_MS, Run};
 
 /// The pause after a repair that has gained nothing doubles from this on.
 const BACKOFF_MS_MIN: i64 = 20;
@@ -52,8 +52,11 @@ const START_CHECK_MS: i64 = 500;
 
 const LOST: &str = "records are lost: no replica has them intact";
 const WAITS: &str = "no replica that is online can repair the log; readers wait for these brokers, which are \
-                     stopped or have only a part of a compacted log. Start them, or first reassign the \
-                     partition to its other in-sync replicas alone, and then add replicas";
+                     stopped or have only a part of a compacted log. Start them, or give the records up: \
+                     reassign the partition to its other in-sync replicas alone, and then add replicas";
+const ELECT: &str = "no replica that is online can repair the log; these brokers have only a part of a \
+                     compacted log, but may have the only copy of these records. Keep their replicas, and \
+                     elect an in-sync one as the leader unless one leads already";
 
 #[derive(Default)]
 pub(in crate::partitions) struct Repairs {
@@ -75,6 +78,7 @@ struct Damaged {
     io_errors_count: u32,
     /// A leader resigns for its repair no earlier than this.
     may_resign_at: Mono,
+    is_leader: bool,
     seen: Seen,
     /// The one timer that counts. Whatever waits for a later time arms it again when it fires.
     check_at: Option<Mono>,
@@ -282,11 +286,12 @@ impl Partitions {
         );
         online.sort_by_key(|id| !image.isr.contains(id));
         let seen = Seen { partition_epoch: image.partition_epoch, replicas: image.replicas.to_vec(), online };
+        let was_leader = std::mem::replace(&mut damaged.is_leader, image.leader == own);
         let (has_changed, is_reassigned) = (damaged.seen != seen, damaged.seen.replicas != seen.replicas);
         damaged.seen = seen;
         let (mut ended, mut lost) = (std::mem::take(&mut damaged.cases), Vec::new());
         // A repair that has failed at unknown corruption gets further once that is a hole. An election
-        // shortens the pause after a failure only if it outdates a search.
+        // resets the backoff after a failure only if it outdates a search. A new leader retries once.
         let is_due =
             ended.len() != partition.log.holes().len() || (has_changed && damaged.failures_count == 0);
         for hole in partition.log.holes() {
@@ -303,6 +308,9 @@ impl Partitions {
             }
             if is_due || is_outdated {
                 (case.retry_at, case.backoff_ms) = (now.mono, 0);
+            } else if damaged.is_leader && !was_leader {
+                // If this attempt fails too early for a resignation, the next one must follow soon.
+                (case.retry_at, case.backoff_ms) = (now.mono, case.backoff_ms.min(RESIGN_INTERVAL_MS / 2));
             }
             let is_awaited = |id: &BrokerId| *id != own && !case.lacking.contains(id);
             let awaited = Vec::from_iter(image.replicas.iter().copied().filter(is_awaited));
@@ -317,7 +325,9 @@ impl Partitions {
             if !named.is_empty() && named != case.logged {
                 let brokers = Vec::from_iter(named.iter().map(BrokerId::to_string)).join(",");
                 let fields = || [hole_fields(partition, hole), vec![("brokers", brokers)]].concat();
-                node.log_limiter.log(now.mono, effects, Level::Error, WAITS, fields);
+                let may_lead = |id: &BrokerId| image.isr.contains(id) && damaged.seen.online.contains(id);
+                let message = if named.iter().any(may_lead) { ELECT } else { WAITS };
+                node.log_limiter.log(now.mono, effects, Level::Error, message, fields);
             }
             case.logged = named;
             damaged.cases.push(case);
