@@ -54,6 +54,8 @@ pub struct LogDir {
     pub other_bytes: u64,
     /// Its volume also holds another log dir, so a move between the two would not change how full it is.
     pub shares_volume: bool,
+    /// The index of its broker's first log dir on the same volume. A disk limit of 100 ignores it.
+    pub volume: Option<usize>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

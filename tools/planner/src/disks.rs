@@ -1,4 +1,4 @@
-//! The space of a log dir while a plan is made. Each log dir is taken to have a volume of its own.
+//! The space of a log dir while a plan is made. The log dirs of one volume each count all of its bytes.
 
 use crate::cluster::{Goals, LogDir};
 
@@ -11,6 +11,7 @@ pub(crate) enum Limit {
 /// Byte counts are wide and signed, because the reported sizes of replicas and volumes need not add up.
 pub(crate) struct Disk<'a> {
     pub dir: &'a LogDir,
+    pub volume: usize,
     /// When all moves have finished.
     pub used_bytes: i128,
     /// When all copies have been made and nothing has been deleted yet. At least `used_bytes`.
@@ -23,7 +24,7 @@ pub(crate) struct Disk<'a> {
 }
 
 impl<'a> Disk<'a> {
-    pub fn new(dir: &'a LogDir, goals: &Goals) -> Self {
+    pub fn new(index: usize, dir: &'a LogDir, goals: &Goals) -> Self {
         let used_bytes = dir.total_bytes.saturating_sub(dir.usable_bytes).into();
         let share = |percent: u8| match dir.total_bytes {
             0 => i128::MAX / 2,
@@ -31,6 +32,7 @@ impl<'a> Disk<'a> {
         };
         Self {
             dir,
+            volume: dir.volume.filter(|_| goals.disk_percent_max < 100).unwrap_or(index),
             used_bytes,
             peak_bytes: used_bytes,
             replicas_count: 0,

@@ -108,13 +108,17 @@ impl Node<'_> {
 
     /// Counts what a move in flight has yet to copy. If its log dir is unknown, every one keeps the space.
     fn expect_bytes(&mut self, target: Option<usize>, bytes: u64) {
-        for (index, disk) in self.disks.iter_mut().enumerate() {
-            if target.is_none_or(|target| target == index) {
-                disk.peak_bytes += i128::from(bytes);
-            }
-            if target == Some(index) {
-                disk.used_bytes += i128::from(bytes);
-            }
+        match target {
+            Some(disk) => self.add_bytes(disk, bytes.into(), bytes.into()),
+            None => self.disks.iter_mut().for_each(|disk| disk.peak_bytes += i128::from(bytes)),
+        }
+    }
+
+    fn add_bytes(&mut self, disk: usize, used_bytes: i128, peak_bytes: i128) {
+        let volume = self.disks[disk].volume;
+        for disk in self.disks.iter_mut().filter(|disk| disk.volume == volume) {
+            disk.used_bytes += used_bytes;
+            disk.peak_bytes += peak_bytes;
         }
     }
 
@@ -197,13 +201,10 @@ impl<'a> Model<'a> {
         self.replicas.shift(placement.topic, from, slot.node);
         self.leaders.shift(placement.topic, leader, placement.slots[placement.leader].node);
         for (slot, sign) in [(replaced, -1), (slot, 1)] {
-            let Some(disk) = slot.disk.map(|disk| &mut self.nodes[slot.node].disks[disk]) else { continue };
+            let (node, Some(disk)) = (&mut self.nodes[slot.node], slot.disk) else { continue };
             let bytes = sign as i128 * i128::from(slot.size_bytes);
-            disk.replicas_count = disk.replicas_count.saturating_add_signed(sign);
-            disk.used_bytes += bytes;
-            if !placement.origin.contains(&slot) {
-                disk.peak_bytes += bytes;
-            }
+            node.disks[disk].replicas_count = node.disks[disk].replicas_count.saturating_add_signed(sign);
+            node.add_bytes(disk, bytes, if placement.origin.contains(&slot) { 0 } else { bytes });
         }
         replaced
     }
@@ -230,7 +231,7 @@ impl<'a> Model<'a> {
             let placement = &mut self.placements[partition];
             for deleted in placement.origin.iter().filter(|slot| !placement.slots.contains(slot)) {
                 if let Some(disk) = deleted.disk {
-                    self.nodes[deleted.node].disks[disk].peak_bytes -= i128::from(deleted.size_bytes);
+                    self.nodes[deleted.node].add_bytes(disk, 0, -i128::from(deleted.size_bytes));
                 }
             }
             placement.origin.clone_from(&placement.slots);
@@ -332,7 +333,7 @@ impl<'a> Model<'a> {
         let (adding, removing) = (of.adding.contains(&node.id), of.removing.contains(&node.id));
         let mut disk = node.known_disk(replica.dir).filter(|_| !replica.offline);
         if let Some(disk) = disk.filter(|_| removing || replica.future.is_some()) {
-            node.disks[disk].used_bytes -= i128::from(replica.size_bytes);
+            node.add_bytes(disk, -i128::from(replica.size_bytes), 0);
         }
         if removing {
             return None;
@@ -366,11 +367,12 @@ fn nodes<'a>(cluster: &'a Cluster, goals: &Goals) -> Vec<Node<'a>> {
         let next_rack = racks.len();
         let registered = broker.filter(|broker| !broker.unregistered);
         let failed_for_ms = broker.and_then(|broker| broker.failed_dir_for_ms);
+        let dirs = broker.iter().flat_map(|broker| &broker.dirs);
         Node {
             id,
             rack: registered.map(|broker| *racks.entry(broker.rack.as_deref()).or_insert(next_rack)),
             state: broker.map_or(BrokerState::Fenced { for_ms: 0 }, |broker| broker.state),
-            disks: broker.iter().flat_map(|broker| &broker.dirs).map(|dir| Disk::new(dir, goals)).collect(),
+            disks: dirs.enumerate().map(|(index, dir)| Disk::new(index, dir, goals)).collect(),
             evacuation: goals.leaving.contains(&id).then_some(Reason::Decommission(id)),
             rejection: match registered {
                 None => Some(Obstacle::Unregistered(id)),

@@ -190,7 +190,10 @@ impl Driver {
             Claim::Lost => (State::Incomplete, vec![SUPERSEDED.to_owned()]),
         };
         let counts = self.run.progress.status(self.run.queue.pending(), now_ms);
-        let imbalances = self.run.queue.imbalances();
+        let mut imbalances = self.run.queue.imbalances();
+        let has_window = self.task == Task::Balance && self.settings.traffic_window_ms.is_some();
+        let is_measuring = has_window && self.history.space.samples_count < super::space::SAMPLES_COUNT;
+        imbalances.extend(is_measuring.then(|| "still measuring the load of the first window".to_owned()));
         if state.is_final() {
             self.run = Run::default();
             self.history.on_run_ended(now_ms);

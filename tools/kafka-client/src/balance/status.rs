@@ -12,7 +12,7 @@ pub struct Status {
     pub in_flight: Vec<MoveStatus>,
     /// The goals that are out of reach.
     pub problems: Vec<String>,
-    /// The load that stays above the margin, although no goal is missed.
+    /// The load that stays above the margin or is not measured yet, although no goal is missed.
     pub imbalances: Vec<String>,
     pub completed_count: usize,
     /// The moves that have not started.

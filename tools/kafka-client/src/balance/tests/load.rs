@@ -144,3 +144,46 @@ fn the_balancer_sees_logs_grow_while_offset_lookups_time_out() {
     pass(&mut fake, &mut driver, 60);
     assert_eq!(fake.copy_count, 4);
 }
+
+#[test]
+fn the_balancer_reports_that_it_is_measuring_until_its_first_window_has_passed() {
+    let (mut fake, mut driver) = skewed(0);
+    for (seconds, expected) in [(0, true), (7, true), (3, false)] {
+        pass(&mut fake, &mut driver, seconds);
+        let status = step(&mut fake, &mut driver).unwrap();
+        assert_eq!((status.state, status.imbalances.concat().contains("measuring")), (State::Done, expected));
+    }
+}
+
+/// Broker 2 has two empty log dirs, which report the same 500 MiB with 350 MiB left below the disk limit.
+fn with_alike_dirs(mib: i64) -> Fake {
+    let mut fake = Fake::new(2);
+    fake.image.brokers.retain(|id, _| *id <= 2);
+    fake.create("a.b", (0..4).map(|_| vec![1]));
+    (fake.partition_bytes, fake.copied_per_tick, fake.spare_brokers) = (mib * MIB, mib * MIB, [2].into());
+    fake
+}
+
+#[test]
+fn a_decommission_counts_the_free_space_of_a_shared_volume_once_unless_there_is_no_disk_limit() {
+    for (mib, percent, expected) in
+        [(100, 80, (State::Incomplete, 0)), (80, 80, (State::Done, 4)), (150, 100, (State::Done, 4))]
+    {
+        let (mut fake, mut driver) = (with_alike_dirs(mib), driver("one", Task::Decommission(vec![1])));
+        driver.settings.set_disk_limit(percent);
+        driver.settings.goals.load_margin_percent = None;
+        let status = finish(&mut fake, &mut driver);
+        assert_eq!((status.state, fake.copy_count), expected, "{mib} {percent}: {:?}", status.problems);
+    }
+}
+
+/// The logs of both log dirs do not fit into the used space of one.
+#[test]
+fn evenly_filled_disks_of_one_broker_do_not_count_as_one_volume() {
+    let mut fake = with_alike_dirs(110);
+    fake.create("c", [vec![2], vec![2]]);
+    fake.create("a.b", (0..3).map(|_| vec![1]));
+    fake.spare.insert((2, ("c".into(), 0)), false);
+    fake.own_disks.insert(2, (0, 0));
+    assert_eq!(run(&mut fake, Task::Decommission(vec![1])).state, State::Done);
+}
