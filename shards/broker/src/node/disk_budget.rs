@@ -33,7 +33,7 @@ const READS_FACTOR: u64 = 4;
 const SHARE_DIVISOR: u64 = 10;
 /// The most time of that share that they can save up, and that they can have used in advance.
 const SHARE_SAVED_NS_MAX: u64 = 1_000_000_000;
-const SHARE_AHEAD_NS_MAX: u64 = 5_000_000_000;
+const SHARE_AHEAD_NS_MAX: u64 = 2_000_000_000;
 /// Compaction reads new records twice, and reads and writes as many old ones at the default dirty ratio.
 const COMPACTION_FACTOR: u64 = 4;
 /// Tiering reads each segment twice, and must also work off a backlog.

@@ -191,7 +191,7 @@ impl<F, R> Queue<F, R> {
         let slack_bytes = self.window.bytes() + SLACK_BYTES_MAX.min(rate / 10);
         let excess_bytes = self.backlog_bytes.saturating_sub(slack_bytes);
         DeviceLoad {
-            rate,
+            rate: rate.max(self.window.own_rate),
             write_bytes: self.backlog_bytes,
             read_bytes: self.reads_bytes,
             wait_ms: excess_bytes * 1_000 / rate,

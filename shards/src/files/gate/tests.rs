@@ -230,6 +230,8 @@ fn the_window_opens_beside_another_writer_and_closes_after_it() {
         let outcome = bench.run(10_000);
         assert!(outcome.written_mb + outcome.read_mb >= 50, "{outcome:?}");
         assert_eq!(bench.queue.window.is_queue_foreign(), consumers_count == 0);
+        // The share of catch-ups is of the whole device.
+        assert!((110..=150).contains(&(bench.queue.load().rate / MB)), "{:?}", bench.queue.load());
         bench.model = CAPPED;
         bench.run(7000);
         let outcome = bench.run(2000);

@@ -54,8 +54,10 @@ struct Probe {
 
 pub struct Window {
     bytes: u64,
-    /// The moving average of the bytes a second that the device completes.
+    /// The moving average of the bytes a second that the device completes for the gate.
     rate: u64,
+    /// The same, of the pieces that had no other writer's queue before them.
+    pub own_rate: u64,
     /// The last one of each [`Direction`].
     probes: [Probe; 2],
     /// Oldest first.
@@ -65,7 +67,13 @@ pub struct Window {
 impl Default for Window {
     fn default() -> Self {
         let rate = BYTES_MIN * 1_000_000_000 / TARGET_NS_MIN;
-        Self { bytes: BYTES_MIN, rate, probes: Default::default(), in_flight: VecDeque::new() }
+        Self {
+            bytes: BYTES_MIN,
+            rate,
+            own_rate: rate,
+            probes: Default::default(),
+            in_flight: VecDeque::new(),
+        }
     }
 }
 
@@ -151,7 +159,10 @@ impl Window {
             self.bytes = self.bytes.max(fitting_bytes.min(4 * ticket.in_flight_bytes)).min(BYTES_MAX);
         }
         if ticket.in_flight_bytes >= PIECE_BYTES_MIN {
-            self.rate = self.rate - self.rate / 8 + (rate * 1e9) as u64 / 8;
+            let average = |before: u64| before - before / 8 + (rate * 1e9) as u64 / 8;
+            let is_own = took_ns < FOREIGN_NS_MIN && !self.is_queue_foreign();
+            self.rate = average(self.rate);
+            self.own_rate = if is_own { average(self.own_rate) } else { self.own_rate };
         }
         assert!((BYTES_MIN..=BYTES_MAX).contains(&self.bytes));
     }
