@@ -83,9 +83,11 @@ fn cluster_drain_restore_and_fill_lose_no_record_under_load() {
     let load = Load::start(&cluster, 4);
     let before = cluster.wait_for("t", "all are in sync", |partition| partition.isr.len() == 3);
     let args = format!("--broker 2 --file {}", cluster[2].folder().join("drained.json").display());
+    let start = std::time::Instant::now();
     assert!(
         cluster.tool("cluster drain", &args).expect("it is drained").ends_with("Broker 2 leads nothing.\n")
     );
+    assert!(start.elapsed().as_secs() >= 2, "clients get time to move before the stop");
     cluster.wait_for("t", "others lead", |partition| partition.leader != 2 && partition.replicas[2] == 2);
     let line = format!("cluster fill --broker 2 --bootstrap-server {}", cluster[1].address());
     let done = Command::new(binary()).args(line.split(' ')).output().unwrap();
