@@ -481,7 +481,7 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
                 }
                 Notice::Ready => {
                     controls.is_ready.store(true, Ordering::Release);
-                    controls.bell.raise();
+                    return controls.bell.raise();
                 }
                 Notice::Configured(configured) => controls.configure((**configured).clone()),
                 Notice::Log(_) | Notice::LogLevel(_) | Notice::Stopped | Notice::Fatal(_) => {}

@@ -81,6 +81,9 @@ impl Stopper {
     /// Starts the controlled shutdown. A second call forces an immediate shutdown.
     pub fn request(&self) {
         let is_second = self.is_requested.swap(true, Ordering::AcqRel);
+        // A core may hang, and only a refused port makes the controller fence the broker at once.
+        self.controls.is_stopped.fetch_or(is_second, Ordering::Release);
+        self.controls.bell.raise();
         for inbox in &self.inboxes {
             inbox.put(if is_second { Command::Force } else { Command::Stop });
         }

@@ -19,7 +19,7 @@ pub enum Notice {
     LogLevel(Level),
     /// Whether the broker's listeners take connections. The acceptor is notified too.
     Listening(bool),
-    /// The broker is registered, unfenced and caught up.
+    /// The broker is registered, unfenced and caught up. The acceptor sends it on, once it accepts.
     Ready,
     /// The broker's config has changed. The acceptor is notified too.
     Configured(Box<Configured>),

@@ -332,6 +332,17 @@ fn max_connection_creation_rate_delays_connections() {
 }
 
 #[test]
+fn a_forced_stop_closes_the_ports_although_a_core_hangs() {
+    let node = start(runtimes()[0], 2, |_| {});
+    let (mut blocker, closed) = (node.connect(), GATE.close());
+    blocker.send(b'X', b"");
+    eventually("the core is blocked", || GATE.is_waited_at.load(std::sync::atomic::Ordering::Acquire));
+    (0..2).for_each(|_| node.running.stopper().request());
+    eventually("the port refuses connections", || std::net::TcpStream::connect(node.address()).is_err());
+    drop(closed);
+}
+
+#[test]
 fn controller_connections_go_to_the_quorum_and_clients_wait_until_the_node_is_ready() {
     for runtime in runtimes() {
         let node = start(runtime, 2, |setup| {

@@ -194,11 +194,14 @@ impl Acceptor {
                 self.quotas.set_limits(limits, limits::resolved);
                 self.evict_surplus();
             }
-            let is_listening = self.controls.is_listening.load(Ordering::Acquire);
+            let may_accept = is_ready || !(are_stores_busy || names.is_busy());
+            let is_listening = may_accept && self.controls.is_listening.load(Ordering::Acquire);
             if let Err(error) = self.listeners.set_listening(is_listening) {
                 return (self.notify)(CoreId(0), Notice::Fatal(error.to_string().into()));
             }
-            is_ready |= is_node_ready && !are_stores_busy && !names.is_busy();
+            if is_node_ready && may_accept && !std::mem::replace(&mut is_ready, true) {
+                (self.notify)(CoreId(0), Notice::Ready);
+            }
             let now = clock::mono();
             let (open, next, is_full) = self.gates(now, paused_until, is_ready && is_listening);
             let next = next.min(self.rates.close_due(now));
