@@ -312,7 +312,7 @@ fn search(admin: SocketAddr, pattern: &str) -> Vec<String> {
 }
 
 #[test]
-fn mbeans_that_kafka_would_not_have_are_absent_and_their_series_stay() {
+fn mbeans_that_kafka_would_not_have_are_absent_and_their_counters_start_at_zero() {
     let (mut node, admin) = Node::with_admin("absent", &[("metrics.jmx.exclude", "kafka.log:type=Log,.*")]);
     create_topic(&mut node, "t", 1);
     connect(&node).produce("t", 0, &batch(3), &ProduceOptions::default()).expect("the produce succeeds");
@@ -321,7 +321,8 @@ fn mbeans_that_kafka_would_not_have_are_absent_and_their_series_stay() {
         assert_eq!(search(admin, pattern), [""; 0], "{pattern}");
     }
     let scrape = Scrape::of(admin);
-    for name in ["remotecopybytes", "totalsharefetchrequests", "failedproducerequests"] {
+    assert_eq!(scrape.value("kafka_server_brokertopicmetrics_remotecopybytes_total", &[]), 0.0);
+    for name in ["totalsharefetchrequests", "failedproducerequests"] {
         assert_eq!(
             scrape.value(&format!("kafka_server_brokertopicmetrics_{name}_total"), &[("topic", "t")]),
             0.0
