@@ -61,7 +61,6 @@ const fn line(
 use Source::{Headline, Report};
 
 const NETWORK: &str = "network";
-const BACKGROUND: &str = "background";
 const ON_XFS: &str = "throughput";
 const CPU: (&str, &str) = ("cpu_percent", " cores");
 const CPU_PER_GB: (&str, &str) = ("cpu_s_per_gb", " s/GB");
@@ -70,7 +69,7 @@ const P50: (&str, &str) = ("p50_ms", " ms");
 const P99: (&str, &str) = ("p99_ms", " ms");
 
 /// The lines of both pages.
-const UNDER_LOAD: [Line; 5] = [
+const UNDER_LOAD: [Line; 4] = [
     line(
         "CPU of three brokers, while Java clients write and read 2,000 records a second on 100 partitions",
         "CPU",
@@ -90,12 +89,6 @@ const UNDER_LOAD: [Line; 5] = [
         P50,
     ),
     line("p99 latency of those writes", "write latency", Report(NETWORK, ONE_MS.name), P99),
-    line(
-        "p99 latency of a small producer while a follower rebuilds a replica without a throttle, on a simulated cloud volume with XFS",
-        "the rebuild",
-        Report(BACKGROUND, "follower-xfs"),
-        P99,
-    ),
 ];
 const README_ONLY: [Line; 3] = [
     line("Memory of an empty broker", "memory", Report("side-by-side", "start"), ("resident_mib", " MiB")),
@@ -106,14 +99,13 @@ const README_ONLY: [Line; 3] = [
         ("first_response_ms", " ms"),
     ),
     line(
-        "Time until writes resume after a broker's process crashes",
+        "Time until writes resume after a broker's process crashes, in an idle cluster whose client retries every 5 ms",
         "the crash",
         Report("failover", "kill -9 of a broker"),
         ("ms", " ms"),
     ),
 ];
-const MANUAL_ONLY: [Line; 9] = [
-    line("p99 latency during that rebuild, with ext4", "the rebuild", Report(BACKGROUND, "follower"), P99),
+const MANUAL_ONLY: [Line; 8] = [
     line(
         "Median write latency with a round trip of 10 ms",
         "write latency",
@@ -196,8 +188,7 @@ impl Saved {
     fn readme(&self) -> String {
         let lines = UNDER_LOAD.iter().chain(&README_ONLY).map(|line| (line, self.pair(line).ok()));
         let lines: Vec<_> = lines.filter(|(line, pair)| pair.is_some() || !line.is_of_network()).collect();
-        let jvm =
-            "Kafka's JVM has its default garbage collector, or a low-pause one where the row says *tuned*.";
+        let jvm = "Kafka has its default garbage collector, G1, unless the row says ZGC.";
         format!("{}\n{} {jvm}\n", table(&lines, "perf/results"), conditions(&origins(&lines)))
     }
 
@@ -260,10 +251,10 @@ fn table(lines: &[(&Line, Option<Pair>)], folder: &str) -> String {
         let label =
             line.label.replace("{rate}", &pair.origin["rate"].as_f64().map(number).unwrap_or_default());
         let [corelog, kafka] = pair.figures.map(|figure| show(figure, line.unit));
-        let tuned = if pair.is_of_zgc { " (tuned JVM)" } else { "" };
+        let collector = if pair.is_of_zgc { " (ZGC)" } else { "" };
         let length = pair.seconds.map(|seconds| format!(" × {} s", number(seconds))).unwrap_or_default();
         let rounds = format!("[{}{length}]({folder}/{})", pair.rounds, line.page());
-        table.push(cells![label, corelog, kafka + tuned, rounds]);
+        table.push(cells![label, corelog, kafka + collector, rounds]);
     }
     out
 }
@@ -357,6 +348,9 @@ mod tests {
     #[test]
     fn pages_match_the_saved_results() {
         for (page, text) in render(repository()).unwrap() {
+            if std::env::var_os("UPDATE_EXPECT").is_some() {
+                fs::write(repository().join(page), &text).unwrap();
+            }
             let saved = fs::read_to_string(repository().join(page)).unwrap();
             assert!(saved == text, "{page} is outdated: run `cargo run -p perf -- headline --render`");
             let has_gap = |line: &str| line.starts_with('|') && line.split('|').nth(2) == Some("  ");
@@ -364,22 +358,11 @@ mod tests {
         }
     }
 
-    /// The manual would otherwise drop the row of a rebuild in which a broker fell behind.
-    #[test]
-    fn saved_results_have_each_rebuild() {
-        let saved = Saved::read(&repository().join("perf/results")).unwrap();
-        for line in UNDER_LOAD.iter().chain(&MANUAL_ONLY) {
-            if matches!(line.source, Report(BACKGROUND, _)) {
-                assert_eq!(saved.pair(line).err(), None, "{}", line.label);
-            }
-        }
-    }
-
     #[test]
     fn readme_has_no_footnote_commit_or_word_of_the_rig() {
         let [(_, readme), _] = render(repository()).unwrap();
         let readme = readme + &with_network(&[]).readme();
-        for word in ["†", "‡", HOSTS_MARK, "probe", "flood", "Keyed", "ZGC", "Times better"] {
+        for word in ["†", "‡", HOSTS_MARK, "probe", "flood", "Keyed", "Times better"] {
             assert!(!readme.contains(word), "{word}");
         }
         let is_commit = |word: &&str| word.len() >= 8 && word.chars().all(|c| c.is_ascii_hexdigit());
@@ -456,43 +439,6 @@ mod tests {
             let row = &mut saved.reports.get_mut(NETWORK).unwrap()["result"]["rows"][ONE_MS.name];
             row["series"]["corelog.foreign_percent"] = json!([foreign]);
             assert_eq!(saved.readme().contains("network.md"), is_shown);
-        }
-    }
-
-    #[test]
-    fn rebuild_is_shown_if_both_brokers_held_the_rate_and_kafka_was_warmed() {
-        for (own_held, other_held, hit_cap, expected) in [
-            (100.0, 100.0, false, "XFS | 2 ms | 4 s |"),
-            (100.0, 40.0, false, "XFS | not measured |"),
-            (90.0, 100.0, false, "XFS | not measured |"),
-            (100.0, 100.0, true, "XFS | not measured |"),
-        ] {
-            let [own, other] = [(2.0, own_held), (4000.0, other_held)]
-                .map(|(p99, held)| [("p99_ms", p99), ("held_percent", held)]);
-            let mut rebuild = report("follower-xfs", &own, &other);
-            rebuild["baseline"] =
-                json!({ "warm_ups": [{ "hit_cap": hit_cap, "measured_compiler_percent": 1.0 }] });
-            let text = Saved { reports: [(BACKGROUND, rebuild)].into(), ..Saved::default() }.readme();
-            assert!(text.contains(expected), "{expected}\n\n{text}");
-        }
-    }
-
-    #[test]
-    fn rebuild_is_left_out_if_a_round_of_kafka_failed_or_kafka_had_no_warm_up() {
-        for (pointer, value) in [
-            ("/result/rows/follower-xfs/series/corelog.p99_ms", json!([2.0, 2.0, 2.0, 2.0])),
-            ("/baseline/warm_ups", json!([])),
-        ] {
-            let mut rebuild = report("follower-xfs", &[("p99_ms", 2.0)], &[("p99_ms", 4000.0)]);
-            rebuild["baseline"] =
-                json!({ "warm_ups": [{ "hit_cap": false, "measured_compiler_percent": 1.0 }] });
-            let is_shown = |rebuild: &Value| {
-                let saved = Saved { reports: [(BACKGROUND, rebuild.clone())].into(), ..Saved::default() };
-                saved.readme().contains("background.md")
-            };
-            assert!(is_shown(&rebuild));
-            *rebuild.pointer_mut(pointer).unwrap() = value;
-            assert!(!is_shown(&rebuild), "{pointer}");
         }
     }
 

@@ -169,8 +169,8 @@ pub(crate) fn check_report(command: &str, json: &Value, row: &str, quantity: &st
     }
     check(&results, quantity, corelog, kafka).map_err(|mismatch| mismatch.to_string())?;
     let checked = match (command, row, quantity) {
-        // Kafka's one fetcher also copies the new replica. With more fetchers it mostly holds this rate.
-        ("background", _, "second_producer_mb_per_s") => Err(Flaw::Untuned),
+        // Kafka's one fetcher also copies the new replica, and both producers wait for that fetcher.
+        ("background", ..) if quantity != "took_s" && !quantity.starts_with("quiet_") => Err(Flaw::Untuned),
         // The reads occupy Kafka's one network thread.
         ("tiered", "produces", _) => Err(Flaw::Untuned),
         // The work of a start or a fail-over falls to a new JVM in production too.
@@ -246,7 +246,7 @@ impl Side<'_> {
         results.median(self.row, &format!("{}.{quantity}", self.name))
     }
 
-    /// Whether Kafka's compiler was idle in the rounds. `None` if the row does not record that.
+    /// Whether Kafka's compiler was idle in the median round. `None` if the row does not record that.
     pub(crate) fn is_warm(self, results: &Results) -> Option<bool> {
         self.median(results, COMPILER).map(|it| it < COMPILER_PERCENT_MAX)
     }
@@ -372,6 +372,40 @@ mod tests {
                     "{quantity}, {load:?}"
                 );
             }
+        }
+    }
+
+    /// A report of `perf background` in which both brokers have three rounds of `quantity`.
+    fn rebuild(quantity: &str) -> Value {
+        let mut results = Results::default();
+        results.add_rounds("follower", "corelog", &[(quantity, 2.0)]);
+        results.add_rounds("follower", "kafka", &[(quantity, 200.0)]);
+        let warm_up = json!({ "hit_cap": false, "measured_compiler_percent": 1.0 });
+        json!({ "result": results.0, "baseline": { "warm_ups": [warm_up] } })
+    }
+
+    #[test]
+    fn rebuild_is_a_fair_pair_only_in_its_duration_and_before_it_begins() {
+        let is_fair =
+            |quantity: &str| check_report("background", &rebuild(quantity), "follower", quantity).is_ok();
+        for quantity in ["took_s", "quiet_p99_ms"] {
+            assert!(is_fair(quantity), "{quantity}");
+        }
+        for quantity in ["p99_ms", "p99_times_quiet", "longest_ms", "queue_kib", "second_producer_mb_per_s"] {
+            assert!(!is_fair(quantity), "{quantity}");
+        }
+    }
+
+    #[test]
+    fn rebuild_is_no_fair_pair_if_a_round_of_kafka_failed_or_kafka_was_not_warmed() {
+        for (pointer, value) in [
+            ("/result/rows/follower/series/corelog.took_s", json!([2.0, 2.0, 2.0, 2.0])),
+            ("/baseline/warm_ups", json!([])),
+            ("/baseline/warm_ups/0/hit_cap", json!(true)),
+        ] {
+            let mut report = rebuild("took_s");
+            *report.pointer_mut(pointer).unwrap() = value;
+            assert!(check_report("background", &report, "follower", "took_s").is_err(), "{pointer}");
         }
     }
 

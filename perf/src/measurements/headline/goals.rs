@@ -47,7 +47,7 @@ pub(super) struct GoalResult {
     pub is_of_zgc: bool,
     /// The number of rounds of the side that has fewer.
     pub rounds: usize,
-    /// Kafka's compiler was not idle in these rounds, which favours Corelog.
+    /// Kafka's compiler was not idle in the median round, which favours Corelog.
     pub is_kafka_cold: bool,
     /// Whether the clients or the machine, and not the broker, limited either of the two compared figures.
     pub is_limited: bool,
@@ -200,6 +200,10 @@ pub(super) const GOALS: [Goal; 41] = [
 /// Hot fetch has no goal against Kafka, but is compared with it too.
 pub(super) const FETCH: Goal = goal("One core, hot fetch", Row::Fetch, BYTES, Kafka, AtLeast(NO_GOAL));
 
+/// Only the page and the plot have this ratio.
+pub(super) const BUSY_CPU: Goal =
+    goal("Keyed, 10,000 a second, Java: broker CPU", Row::Busy, CPU, Kafka, AtMost(NO_GOAL));
+
 impl Goal {
     pub(super) fn evaluate(self, results: &Results) -> GoalResult {
         let own = (self.row, format!("corelog.{}", self.quantity));
@@ -234,6 +238,14 @@ impl Goal {
     pub(super) fn evaluate_as_published(self, results: &Results) -> GoalResult {
         match self.reference {
             Kafka | KafkaIn(_) => self.evaluate(&results.best_for_kafka(self)),
+            Bare(_) | Own(..) => self.evaluate(results),
+        }
+    }
+
+    /// Like [`Self::evaluate_as_published`], but with the round of Kafka that a page shows.
+    pub(super) fn evaluate_for_page(self, results: &Results) -> GoalResult {
+        match self.reference {
+            Kafka | KafkaIn(_) => self.evaluate(&results.take_for_page(self)),
             Bare(_) | Own(..) => self.evaluate(results),
         }
     }

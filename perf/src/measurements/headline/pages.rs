@@ -11,7 +11,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::goals::{self, FETCH, GOALS, Goal, GoalResult, KEYED_GOALS, Reference};
+use super::goals::{self, BUSY_CPU, FETCH, GOALS, Goal, GoalResult, KEYED_GOALS, Reference};
 use super::results::baseline_key;
 use super::{ROWS, Row, plot};
 use crate::rig::baseline::COMPILER_PERCENT_MAX;
@@ -21,6 +21,9 @@ use crate::rig::report::{Bound, HELD_PERCENT_MIN, Medium};
 use crate::rig::results::{Results, number};
 use crate::rig::servers::KAFKA_ZGC;
 use crate::rig::table::{Table, cells, text};
+
+pub(super) const FAIR_PAIRS_NOTE: &str = "Kafka is shown only in [fair pairs](../README.md#fair-pairs), \
+    and with its best round if its JIT compiler was busy in any.";
 
 /// Renders the table of goals for the terminal, with the probe, the warm-ups and any failures.
 #[must_use]
@@ -60,9 +63,9 @@ pub(crate) fn quoted(text: &str) -> String {
 }
 
 fn against_kafka(results: &Results) -> Vec<GoalResult> {
-    let goals = KEYED_GOALS.into_iter().chain(GOALS).chain([FETCH]);
+    let goals = KEYED_GOALS.into_iter().chain([BUSY_CPU]).chain(GOALS).chain([FETCH]);
     let fair = goals.filter(|goal| pair_of(results, *goal).is_some());
-    fair.map(|goal| goal.evaluate_as_published(results)).collect()
+    fair.map(|goal| goal.evaluate_for_page(results)).collect()
 }
 
 fn ratio_of(result: &GoalResult) -> String {
@@ -85,22 +88,23 @@ fn put_footnotes(out: &mut String, goal_results: &[GoalResult]) -> fmt::Result {
     if notes.is_empty() { Ok(()) } else { writeln!(out, "\n{}", notes.join("\n")) }
 }
 
+fn all_goals() -> impl Iterator<Item = Goal> {
+    GOALS.into_iter().flat_map(|goal| (goal.row == Row::Fetch).then_some(FETCH).into_iter().chain([goal]))
+}
+
 fn evaluate_all(results: &Results) -> Vec<GoalResult> {
-    let goals = GOALS
-        .into_iter()
-        .flat_map(|goal| (goal.row == Row::Fetch).then_some(FETCH).into_iter().chain([goal]));
-    goals.map(|goal| goal.evaluate_as_published(results)).collect()
+    all_goals().map(|goal| goal.evaluate_as_published(results)).collect()
 }
 
 /// The table of a page. An unfair pair keeps Corelog's figure alone.
 pub(super) fn put_comparisons(
     out: &mut String,
     results: &Results,
-    goal_results: &[GoalResult],
+    goals: impl Iterator<Item = Goal>,
 ) -> fmt::Result {
     let mut rows: Vec<Vec<String>> = Vec::new();
-    for result in goal_results {
-        let goal = result.goal;
+    for goal in goals {
+        let result = goal.evaluate_for_page(results);
         let is_fair = goal.kafka_row().is_none() || pair_of(results, goal).is_some();
         let [own, other] = result.figures();
         let ratio = result.ratio().filter(|_| is_fair);
@@ -269,7 +273,7 @@ fn pair_of(results: &Results, goal: Goal) -> Option<Pair> {
     let is_complete = [row, kafka_row].iter().all(|row| results.row(row)["state"] == "done");
     let mut takes = results.takes(goal).map(|take| goal.evaluate(&take));
     let has_warm_take = takes.any(|take| take.pair().is_some() && !take.is_kafka_cold);
-    let take = results.best_for_kafka(goal);
+    let take = results.take_for_page(goal);
     let best = goal.evaluate(&take);
     // Throughput falls with the length of a round, as the page cache fills.
     let has_one_length = take.seconds(row) == take.seconds(kafka_row);
@@ -314,11 +318,10 @@ pub(super) fn shown_series(take: &Results, row: Row) -> Vec<&str> {
 fn put_rounds(out: &mut String, results: &Results) -> fmt::Result {
     writeln!(
         out,
-        "# Headline figures\n\n[The method](../README.md#method). The table compares medians, of the take that is best for Kafka. It has Kafka only in \
-         [fair pairs](../README.md#fair-pairs), in whose rounds its JIT compiler was idle.\n"
+        "# Headline figures\n\n[The method](../README.md#method). The table compares medians, of the take that is best for Kafka. {FAIR_PAIRS_NOTE}\n"
     )?;
     writeln!(out, "![How many times better than Kafka Corelog is in each workload](headline.svg)\n")?;
-    put_comparisons(out, results, &evaluate_all(results))?;
+    put_comparisons(out, results, all_goals())?;
     put_conditions(out, results, &ROWS, Medium::Page)?;
     for row in ROWS {
         if results.row(row).is_null() {
@@ -330,7 +333,7 @@ fn put_rounds(out: &mut String, results: &Results) -> fmt::Result {
             writeln!(out, "Both brokers have {}.\n", settings.join(", "))?;
         }
         for goal in GOALS.into_iter().filter(|goal| goal.row == row) {
-            let result = goal.evaluate_as_published(results);
+            let result = goal.evaluate_for_page(results);
             if let (Reference::KafkaIn(other), Some(_)) = (goal.reference, pair_of(results, goal)) {
                 let [own, kafka] = result.figures();
                 writeln!(
@@ -499,6 +502,9 @@ mod tests {
             ("headline.svg", text(|out| plot::put_svg(out, &against_kafka(&results)))),
             ("keyed.md", super::super::keyed::report::render(&keyed, Medium::Page)),
         ] {
+            if std::env::var_os("UPDATE_EXPECT").is_some() {
+                fs::write(folder.join(name), &expected).unwrap();
+            }
             let saved = fs::read_to_string(folder.join(name)).unwrap();
             assert!(saved == expected, "{name} is outdated: run `cargo run -p perf -- headline --render`");
         }

@@ -2,11 +2,14 @@
 //!
 //! The pages show the take that is best for Kafka. `perf headline` without `--only` starts a new result.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::Row;
 use super::goals::{Goal, Reference};
+use crate::rig::baseline::COMPILER_PERCENT_MAX;
+use crate::rig::report::Bound;
 use crate::rig::results::{Results, push};
+use crate::rig::servers::KAFKA_ZGC;
 
 /// A row's field with its earlier complete takes, oldest first.
 const EARLIER_TAKES: &str = "earlier_takes";
@@ -45,20 +48,46 @@ impl Results {
 
     /// The one of [`Self::takes`] in which Corelog is least ahead in `goal`.
     pub(super) fn best_for_kafka(&self, goal: Goal) -> Self {
-        let lead = |take: &Self| goal.evaluate(take).times_better().unwrap_or(f64::INFINITY);
-        self.takes(goal)
-            .min_by(|one, other| lead(one).total_cmp(&lead(other)))
-            .expect("there is a latest take")
+        least_ahead(goal, self.takes(goal))
     }
+
+    /// Like [`Self::best_for_kafka`], but a Kafka whose compiler was busy in any round has its best round.
+    pub(super) fn take_for_page(&self, goal: Goal) -> Self {
+        least_ahead(goal, self.takes(goal).map(|take| take.with_best_rounds(goal)))
+    }
+
+    /// Repeats the best round in the series of `goal` and of its probe, so that it becomes their median.
+    fn with_best_rounds(mut self, goal: Goal) -> Self {
+        let Some(row) = goal.kafka_row() else { return self };
+        for side in ["kafka", KAFKA_ZGC] {
+            let compiler = self.values(row, &format!("{side}.compiler_percent"));
+            if compiler.iter().all(|percent| *percent < COMPILER_PERCENT_MAX) {
+                continue;
+            }
+            let names = ["", "probe_"].map(|prefix| format!("{side}.{prefix}{}", goal.quantity));
+            let sign = if matches!(goal.bound, Bound::AtLeast(_)) { 1.0 } else { -1.0 };
+            let rounds = self.values(row, &names[0]).into_iter().map(|value| sign * value).enumerate();
+            let Some((best, _)) = rounds.max_by(|one, other| one.1.total_cmp(&other.1)) else { continue };
+            for name in names {
+                let values = self.values(row, &name);
+                if let Some(value) = values.get(best) {
+                    self.row_mut(row)["series"][name.as_str()] = json!(vec![*value; values.len()]);
+                }
+            }
+        }
+        self
+    }
+}
+
+fn least_ahead(goal: Goal, takes: impl Iterator<Item = Results>) -> Results {
+    let lead = |take: &Results| goal.evaluate(take).times_better().unwrap_or(f64::INFINITY);
+    takes.min_by(|one, other| lead(one).total_cmp(&lead(other))).expect("there is a latest take")
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::super::pages::{fair_pair, figures};
     use super::*;
-    use crate::rig::servers::KAFKA_ZGC;
 
     /// Each take has its binary, Kafka's throughput and its compiler's share. Corelog reaches 240 MB/s.
     fn measure(takes: &[(&str, f64, f64)]) -> Results {
@@ -103,6 +132,22 @@ mod tests {
         assert_eq!(kafka_in_readme(&[("a", 120.0, 9.0), ("a", 80.0, 1.0)]), Some(120.0));
         assert_eq!(kafka_in_readme(&[("a", 60.0, 9.0), ("a", 80.0, 1.0)]), Some(80.0));
         assert_eq!(kafka_in_readme(&[("a", 120.0, 9.0), ("a", 80.0, 9.0)]), None);
+    }
+
+    #[test]
+    fn page_has_kafkas_best_round_if_its_compiler_was_busy_in_one_and_the_terminal_has_the_median() {
+        for (row, quantity, best) in [(Row::Large, "mb_per_s", 300.0), (Row::Zstd, "cpu_s_per_gb", 100.0)] {
+            for (compiler, expected) in [(4.9, 200.0), (5.0, best)] {
+                let mut results = Results::default();
+                results.add_rounds(row, "corelog", &[(quantity, 50.0)]);
+                for (value, percent) in [(100.0, 1.0), (200.0, compiler), (300.0, 1.0)] {
+                    results.add_round(row, "kafka", &[(quantity, value), ("compiler_percent", percent)]);
+                }
+                results.row_mut(row)["state"] = json!("done");
+                assert_eq!(plain_pair(&results, row, quantity), Some([50.0, expected]));
+                assert!(figures(&results).contains("| Kafka: 200 "), "{quantity}");
+            }
+        }
     }
 
     #[test]

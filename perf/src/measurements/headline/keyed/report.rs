@@ -5,7 +5,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use super::ROWS;
-use crate::measurements::headline::goals::{GoalResult, KEYED_GOALS};
+use crate::measurements::headline::goals::{BUSY_CPU, GoalResult, KEYED_GOALS};
 use crate::measurements::headline::{Row, pages};
 use crate::rig::pairing::{BACKLOG_MS, FOREIGN_PERCENT_MAX};
 use crate::rig::pauses;
@@ -41,10 +41,12 @@ pub(crate) fn render(results: &Results, medium: Medium) -> String {
         match medium {
             Medium::Terminal => pages::put_goals(out, &evaluate_all(results))?,
             Medium::Page => {
-                pages::put_comparisons(out, results, &evaluate_all(results))?;
+                let (cpu, others) = KEYED_GOALS.split_at(3);
+                pages::put_comparisons(out, results, [cpu, &[BUSY_CPU], others].concat().into_iter())?;
                 writeln!(
                     out,
-                    "\nKafka is shown only in [fair pairs](../README.md#fair-pairs). A machine whose CPUs are all busy caps a CPU figure."
+                    "\n{} A machine whose CPUs are all busy caps a CPU figure.",
+                    pages::FAIR_PAIRS_NOTE
                 )?;
             }
         }
@@ -52,7 +54,7 @@ pub(crate) fn render(results: &Results, medium: Medium) -> String {
             out,
             "\nThat table has the take that is best for Kafka. Below are the medians of each take. `few` is the side with 1 shard or 12 partitions.\n"
         )?;
-        let header = cells![
+        let mut header = cells![
             "Row",
             "Side",
             "CPU, % of a core",
@@ -62,6 +64,7 @@ pub(crate) fn render(results: &Results, medium: Medium) -> String {
             "Limit",
             "Round, s"
         ];
+        header.extend((medium == Medium::Page).then(|| "Clients' CPU, % of a core".to_owned()));
         let mut table = Table::begin(out, header);
         let takes = ROWS.map(|row| (row, results.takes_of(row)));
         let takes = takes.iter().flat_map(|(row, takes)| takes.iter().enumerate().map(|take| (*row, take)));
@@ -83,7 +86,7 @@ pub(crate) fn render(results: &Results, medium: Medium) -> String {
             });
             if figures.iter().any(Option::is_some) {
                 let [cpu, p50, p99, calls] = figures.map(Option::unwrap_or_default);
-                table.push(cells![
+                let mut line = cells![
                     if index == 0 { row.name() } else { format!("{row}, earlier take {index}") },
                     side,
                     cpu,
@@ -92,7 +95,10 @@ pub(crate) fn render(results: &Results, medium: Medium) -> String {
                     calls,
                     limits(results, row, side).join("; "),
                     results.row(row)["seconds"].as_f64().map(number).unwrap_or_default()
-                ]);
+                ];
+                let clients = results.median(row, &format!("{side}.clients_cpu_percent"));
+                line.extend((medium == Medium::Page).then(|| clients.map(number).unwrap_or_default()));
+                table.push(line);
             }
         }
         pages::put_conditions(out, results, &ROWS, medium)
