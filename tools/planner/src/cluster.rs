@@ -54,9 +54,12 @@ pub struct LogDir {
     pub other_bytes: u64,
     /// Its volume also holds another log dir, so a move between the two would not change how full it is.
     pub shares_volume: bool,
-    /// The index of its broker's first log dir on the same volume. A disk limit of 100 ignores it.
+    /// The log dirs of a broker that seem to share a volume all have the index of one of them.
     pub volume: Option<usize>,
 }
+
+/// From this disk limit on, `LogDir::volume` is ignored. Unlike 100, it still cancels a move to a full disk.
+pub const SEPARATE_DISKS_PERCENT: u8 = 99;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Topic {

@@ -1,6 +1,6 @@
 //! The space of a log dir while a plan is made. The log dirs of one volume each count all of its bytes.
 
-use crate::cluster::{Goals, LogDir};
+use crate::cluster::{Goals, LogDir, SEPARATE_DISKS_PERCENT};
 
 #[derive(Clone, Copy)]
 pub(crate) enum Limit {
@@ -32,7 +32,7 @@ impl<'a> Disk<'a> {
         };
         Self {
             dir,
-            volume: dir.volume.filter(|_| goals.disk_percent_max < 100).unwrap_or(index),
+            volume: dir.volume.filter(|_| goals.disk_percent_max < SEPARATE_DISKS_PERCENT).unwrap_or(index),
             used_bytes,
             peak_bytes: used_bytes,
             replicas_count: 0,

@@ -36,7 +36,8 @@ mod spelling;
 mod tests;
 
 pub use cluster::{
-    Broker, BrokerId, BrokerState, Cluster, FutureReplica, Goals, LogDir, Partition, Replica, Scope, Topic,
+    Broker, BrokerId, BrokerState, Cluster, FutureReplica, Goals, LogDir, Partition, Replica,
+    SEPARATE_DISKS_PERCENT, Scope, Topic,
 };
 pub use plan::{DirLoad, Load, Move, Obstacle, Plan, Problem, Reason, Warning};
 

@@ -107,11 +107,13 @@ impl Node<'_> {
     }
 
     /// Counts what a move in flight has yet to copy. If its log dir is unknown, every one keeps the space.
+    /// A shared volume is a guess, so the other log dirs on it keep the space but are not relieved for it.
     fn expect_bytes(&mut self, target: Option<usize>, bytes: u64) {
-        match target {
-            Some(disk) => self.add_bytes(disk, bytes.into(), bytes.into()),
-            None => self.disks.iter_mut().for_each(|disk| disk.peak_bytes += i128::from(bytes)),
-        }
+        let Some(disk) = target else {
+            return self.disks.iter_mut().for_each(|disk| disk.peak_bytes += i128::from(bytes));
+        };
+        self.add_bytes(disk, 0, bytes.into());
+        self.disks[disk].used_bytes += i128::from(bytes);
     }
 
     fn add_bytes(&mut self, disk: usize, used_bytes: i128, peak_bytes: i128) {

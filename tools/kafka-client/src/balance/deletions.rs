@@ -35,7 +35,8 @@ impl Deletions {
                 let key = (broker.id, dir.path.clone());
                 let mut known = earlier.remove(&key).unwrap_or_default();
                 let used_bytes = dir.total_bytes.saturating_sub(dir.usable_bytes);
-                known.update(sizes.get(&(broker.id, index)).copied().unwrap_or(0), used_bytes, now_ms);
+                let volume = (broker.id, dir.volume.unwrap_or(index));
+                known.update(sizes.get(&volume).copied().unwrap_or(0), used_bytes, now_ms);
                 let is_full = used_bytes > (dir.total_bytes / 100).saturating_mul(percent_max.into());
                 if is_full && known.pending_bytes > 0 {
                     dir.usable_bytes = dir.usable_bytes.saturating_add(known.pending_bytes);
@@ -62,12 +63,14 @@ impl Dir {
     }
 }
 
-/// By broker and index of the log dir.
+/// By broker and index of the log dir or its volume.
 fn replica_bytes(cluster: &Cluster) -> BTreeMap<(BrokerId, usize), u64> {
     let mut sizes = BTreeMap::new();
     for replica in cluster.topics.iter().flat_map(|topic| &topic.partitions).flat_map(|it| &it.replicas) {
         if let Some(dir) = replica.dir {
-            let sum = sizes.entry((replica.broker, dir)).or_default();
+            let broker = cluster.brokers.iter().find(|broker| broker.id == replica.broker);
+            let volume = broker.and_then(|broker| broker.dirs.get(dir)?.volume).unwrap_or(dir);
+            let sum = sizes.entry((replica.broker, volume)).or_default();
             *sum = replica.size_bytes.saturating_add(*sum);
         }
     }
@@ -77,6 +80,31 @@ fn replica_bytes(cluster: &Cluster) -> BTreeMap<(BrokerId, usize), u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use planner::{Broker, LogDir, Partition, Replica, Topic};
+
+    #[test]
+    fn a_pending_deletion_counts_for_every_log_dir_of_its_volume() {
+        for (volume, expected) in [(Some(1), [30, 30]), (None, [30, 10])] {
+            let mut deletions = Deletions::default();
+            let [_, after] = [40, 20].map(|first_bytes| {
+                let dir = |path: &str| LogDir {
+                    path: path.into(),
+                    total_bytes: 100,
+                    usable_bytes: 10,
+                    volume,
+                    ..LogDir::default()
+                };
+                let replica =
+                    |(dir, size_bytes)| Replica { dir: Some(dir), size_bytes, ..Replica::default() };
+                let partition = |it| Partition { replicas: vec![replica(it)], ..Partition::default() };
+                let partitions = [(0, first_bytes), (1, 40)].map(partition).into();
+                let brokers = vec![Broker { dirs: vec![dir("/a"), dir("/b")], ..Broker::default() }];
+                let topics = vec![Topic { partitions, ..Topic::default() }];
+                deletions.anticipate(Cluster { brokers, topics }, 80, 0)
+            });
+            assert_eq!([0, 1].map(|index| after.brokers[0].dirs[index].usable_bytes), expected);
+        }
+    }
 
     #[test]
     fn the_space_of_a_moved_replica_is_pending_until_it_is_free_or_overdue() {

@@ -15,7 +15,7 @@ use super::status::{Event, Stall, State, Status};
 use super::throttle;
 use crate::admin::offsets::PartitionName;
 use crate::failure::Exception;
-use planner::{Goals, Move, Plan, Reason, Scope};
+use planner::{Cluster, Goals, Move, Plan, Reason, Scope};
 use std::mem::take;
 
 const SUPERSEDED: &str = "another run has cancelled this one or taken it over";
@@ -170,13 +170,13 @@ impl Driver {
     /// The moves that a run would start from this state.
     #[must_use]
     pub fn plan(&self, snapshot: &Snapshot, denials: &Denials) -> Plan {
-        planner::plan(&self.history.describe(snapshot, denials, false, 0), &self.goals(snapshot))
+        self.preview(planner::plan, snapshot, denials)
     }
 
     /// As `plan`, without the moves that wait for others. This is what can be saved.
     #[must_use]
     pub fn plan_first_stage(&self, snapshot: &Snapshot, denials: &Denials) -> Plan {
-        planner::plan_first_stage(&self.history.describe(snapshot, denials, false, 0), &self.goals(snapshot))
+        self.preview(planner::plan_first_stage, snapshot, denials)
     }
 
     /// Call this about once a second until the state is final, also after an error that `is_transient`.
@@ -192,7 +192,7 @@ impl Driver {
         let counts = self.run.progress.status(self.run.queue.pending(), now_ms);
         let mut imbalances = self.run.queue.imbalances();
         let has_window = self.task == Task::Balance && self.settings.traffic_window_ms.is_some();
-        let is_measuring = has_window && self.history.space.samples_count < super::space::SAMPLES_COUNT;
+        let is_measuring = has_window && self.history.traffic.samples_count <= super::INTERVALS_COUNT;
         imbalances.extend(is_measuring.then(|| "still measuring the load of the first window".to_owned()));
         if state.is_final() {
             self.run = Run::default();
@@ -204,6 +204,17 @@ impl Driver {
     /// Gives up the lease, so that the next driver need not wait for it to expire. Moves in flight go on.
     pub fn release(&mut self, admin: &mut dyn Admin) -> Result<(), Exception> {
         self.lease.release(admin)
+    }
+
+    /// Alike log dirs may prove to be separate disks once the moves have filled them, so a plan is partial.
+    fn preview(&self, plan: fn(&Cluster, &Goals) -> Plan, snapshot: &Snapshot, denials: &Denials) -> Plan {
+        let (mut cluster, goals) = (self.history.describe(snapshot, denials, false, 0), self.goals(snapshot));
+        let shared = plan(&cluster, &goals);
+        let dirs = cluster.brokers.iter_mut().flat_map(|broker| &mut broker.dirs);
+        let is_guess = dirs.filter_map(|dir| dir.volume.take()).count() > 0 && goals.leaving.is_empty();
+        let is_open = is_guess && !shared.moves.is_empty() && !shared.problems.is_empty();
+        let may_fit = is_open && plan(&cluster, &goals).problems.is_empty();
+        if may_fit { Plan { problems: Vec::new(), is_partial: true, ..shared } } else { shared }
     }
 
     fn goals(&self, snapshot: &Snapshot) -> Goals {

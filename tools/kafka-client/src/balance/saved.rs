@@ -13,7 +13,7 @@ use super::snapshot::Snapshot;
 use crate::admin::offsets::{PartitionName, shown};
 use crate::cluster::Partition;
 use crate::failure::Exception;
-use planner::Move;
+use planner::{Move, SEPARATE_DISKS_PERCENT};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +36,7 @@ pub(super) struct Remaining {
     pub obstacles: Vec<String>,
 }
 
-/// The bytes that are yet to be copied, by broker and index of the log dir.
+/// The bytes that are yet to be copied, by broker and index of the log dir or its volume.
 type Reserved = BTreeMap<(i32, usize), u64>;
 
 /// How many differences an error names.
@@ -79,7 +79,8 @@ impl SavedPlan {
     pub(super) fn remaining(&self, snapshot: &Snapshot, disk_percent_max: u8) -> Remaining {
         let mut reserved = Reserved::new();
         for recorded in &snapshot.record.moves {
-            reserved = with_copies(&reserved, &recorded.planned, snapshot).unwrap_or(reserved);
+            reserved =
+                with_copies(&reserved, &recorded.planned, snapshot, disk_percent_max).unwrap_or(reserved);
         }
         let mut remaining = Remaining::default();
         for planned in self.moves.iter().filter(|planned| !has_started(planned, snapshot)) {
@@ -197,7 +198,7 @@ fn reserve(
     if now.leader < 0 {
         return Err("it has no leader".to_owned());
     }
-    let with_move = with_copies(reserved, planned, snapshot)?;
+    let with_move = with_copies(reserved, planned, snapshot, disk_percent_max)?;
     for (&(id, index), &bytes) in with_move.iter().filter(|(key, it)| reserved.get(*key) != Some(*it)) {
         let dir = &snapshot.dirs(id)[index];
         let peak_bytes = u128::from(dir.total_bytes.saturating_sub(dir.usable_bytes)) + u128::from(bytes);
@@ -213,7 +214,12 @@ fn reserve(
 }
 
 /// Adds what the move has yet to copy. Fails if a target takes no replica.
-fn with_copies(reserved: &Reserved, planned: &Move, snapshot: &Snapshot) -> Result<Reserved, String> {
+fn with_copies(
+    reserved: &Reserved,
+    planned: &Move,
+    snapshot: &Snapshot,
+    limit: u8,
+) -> Result<Reserved, String> {
     let (name, mut reserved) = (name(planned), reserved.clone());
     let sizes = planned.from.iter().filter_map(|id| snapshot.log(*id, &name)).map(|log| log.size_bytes);
     let size_bytes = sizes.max().unwrap_or(0);
@@ -228,7 +234,8 @@ fn with_copies(reserved: &Reserved, planned: &Move, snapshot: &Snapshot) -> Resu
         let index = index.ok_or_else(|| format!("its log dir on broker {id} has failed or is cordoned"))?;
         let copy = snapshot.future_log(id, &name).or_else(|| snapshot.log(id, &name));
         let copied_bytes = copy.filter(|log| log.dir == index).map_or(0, |log| log.size_bytes);
-        let sum = reserved.entry((id, index)).or_default();
+        let volume = super::space::volume_of(snapshot, id, index).filter(|_| limit < SEPARATE_DISKS_PERCENT);
+        let sum = reserved.entry((id, volume.unwrap_or(index))).or_default();
         *sum = sum.saturating_add(size_bytes.saturating_sub(copied_bytes));
     }
     Ok(reserved)

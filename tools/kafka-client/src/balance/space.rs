@@ -15,7 +15,7 @@ use protocol::Uuid;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The samples of a window.
-pub(super) const SAMPLES_COUNT: usize = INTERVALS_COUNT + 1;
+const SAMPLES_COUNT: usize = INTERVALS_COUNT + 1;
 /// Between the samples of a run without a window.
 const INTERVAL_MS_DEFAULT: u64 = 300_000;
 /// Brokers report a volume at different moments, so its free space may differ by its size divided by this.
@@ -27,7 +27,7 @@ pub(super) struct Space {
     retained_bytes: BTreeMap<(Uuid, i32), VecDeque<u64>>,
     /// By broker and path.
     dirs: BTreeMap<(i32, String), Dir>,
-    pub samples_count: usize,
+    samples_count: usize,
     sampled_ms: Option<u64>,
 }
 
@@ -82,9 +82,8 @@ impl Space {
             }
         }
         for broker in &mut cluster.brokers {
-            let (dirs, log_bytes) = (snapshot.dirs(broker.id), snapshot.log_bytes(broker.id));
-            for dir in &mut broker.dirs {
-                dir.volume = volume_of(dir, dirs, &log_bytes);
+            for (index, dir) in broker.dirs.iter_mut().enumerate() {
+                dir.volume = volume_of(snapshot, broker.id, index);
                 let Some(known) = self.dirs.get(&(broker.id, dir.path.clone())) else { continue };
                 let lowest = known.other_bytes.iter().min().filter(|_| self.samples_count >= needed_count);
                 dir.other_bytes = lowest.copied().unwrap_or(0);
@@ -148,13 +147,16 @@ impl Space {
     }
 }
 
-/// The first of a broker's `dirs` on the volume of `dir`, by the rule of `sample_dirs`, but without a sample.
-fn volume_of(dir: &planner::LogDir, dirs: &[planner::LogDir], log_bytes: &[u64]) -> Option<usize> {
-    let (size, free, drift) = (dir.total_bytes, dir.usable_bytes, dir.total_bytes / DRIFT_DIVISOR);
-    let is_alike = |it: &planner::LogDir| it.total_bytes == size && it.usable_bytes.abs_diff(free) <= drift;
-    let logs = dirs.iter().zip(log_bytes).filter(|(it, _)| is_alike(it)).map(|(_, bytes)| *bytes);
-    let fits = logs.fold(free, u64::saturating_add).saturating_sub(size) <= drift;
-    dirs.iter().position(is_alike).filter(|_| fits)
+/// The `LogDir::volume` of a broker's log dir, much as `sample_dirs` decides it, but without a sample.
+pub(super) fn volume_of(snapshot: &Snapshot, broker: i32, index: usize) -> Option<usize> {
+    let dirs = snapshot.dirs(broker).iter().zip(0..);
+    let mut all = Vec::from_iter(dirs.map(|(dir, at)| (dir.total_bytes, dir.usable_bytes, at)));
+    all.sort_unstable();
+    let mut chunks = all.chunk_by(|a, b| a.0 == b.0 && b.1 - a.1 <= a.0 / DRIFT_DIVISOR);
+    let alike = chunks.find(|alike| alike.len() > 1 && alike.iter().any(|it| it.2 == index))?;
+    let ((size, free, first), log_bytes) = (alike[0], snapshot.log_bytes(broker));
+    let sum = alike.iter().map(|it| log_bytes[it.2]).fold(free, u64::saturating_add);
+    (sum.saturating_sub(size) <= size / DRIFT_DIVISOR).then_some(first)
 }
 
 fn push(samples: &mut VecDeque<u64>, bytes: u64) {

@@ -22,6 +22,7 @@ const TOLERANCE_PERCENT: u64 = 15;
 pub(super) struct Traffic {
     /// By topic id and index.
     partitions: BTreeMap<(Uuid, i32), Meter>,
+    pub samples_count: usize,
     sampled_ms: Option<u64>,
 }
 
@@ -76,6 +77,7 @@ impl Traffic {
     ) {
         let topics: BTreeSet<Uuid> = snapshot.topics.iter().map(|topic| topic.id).collect();
         self.partitions.retain(|(topic, _), _| topics.contains(topic));
+        self.samples_count = self.samples_count.saturating_add(1);
         self.sampled_ms = Some(now_ms);
         let mut by_leader: BTreeMap<i32, Vec<(Uuid, PartitionName)>> = BTreeMap::new();
         for topic in &snapshot.topics {

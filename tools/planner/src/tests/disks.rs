@@ -150,3 +150,30 @@ fn other_data_that_is_alike_on_all_disks_hides_no_skew() {
     let after = balance(&mut cluster, &Goals::default()).after;
     assert_eq!([after[0].bytes, after[1].bytes], [22 * MIB; 2]);
 }
+
+#[test]
+fn replicas_that_catch_up_on_alike_disks_force_no_move() {
+    let mut cluster = Cluster { brokers: brokers("--"), topics: vec![Topic::default()] };
+    let alike = |number| LogDir { volume: Some(0), ..dir(&format!("/d{number}"), 0, 1000 * MIB) };
+    cluster.brokers[1].dirs = (0..4).map(alike).collect();
+    for index in 0..8 {
+        let mut partition = partition(index, &[0, 1], 250 * MIB);
+        let returned = &mut partition.replicas[1];
+        (returned.in_sync, returned.size_bytes, returned.dir) = (false, 0, Some(index as usize % 4));
+        cluster.topics[0].partitions.push(partition);
+    }
+    let planned = plan(&cluster, &Goals::default());
+    assert_eq!(planned.problems, [crate::Problem::Postponed { partitions: 8 }]);
+    assert_eq!((planned.moves, planned.after[1].disk_percent), (vec![], Some(50)));
+}
+
+/// By its true size, broker 1 would be due four replicas. Its log dirs may be separate disks, though.
+#[test]
+fn shared_volume_counts_once_for_each_log_dir_in_the_share_of_its_broker() {
+    let mut cluster = Cluster { brokers: brokers("--"), topics: vec![Topic::default()] };
+    let alike = |number| LogDir { volume: Some(0), ..dir(&format!("/d{number}"), 0, 1000 * MIB) };
+    cluster.brokers[0].dirs = vec![dir("/d", 8 * MIB, 1000 * MIB)];
+    cluster.brokers[1].dirs = (0..3).map(alike).collect();
+    cluster.topics[0].partitions = (0..8).map(|index| partition(index, &[0], MIB)).collect();
+    assert_eq!(plan(&cluster, &Goals::default()).after[1].replicas, 6);
+}

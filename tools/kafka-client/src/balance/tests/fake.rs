@@ -48,6 +48,8 @@ pub struct Fake {
     pub offline_dirs: BTreeSet<(i32, &'static str)>,
     /// These also have the empty log dir `/spare`.
     pub spare_brokers: BTreeSet<i32>,
+    /// The free space of further empty log dirs of 500 MiB, which every broker has.
+    pub more_dirs: Vec<i64>,
     /// The replicas in `/spare`, and whether each is a future replica.
     pub spare: BTreeMap<(i32, PartitionName), bool>,
     pub hidden: BTreeSet<String>,
@@ -283,8 +285,15 @@ impl Admin for Fake {
     fn log_dirs(&mut self, broker: i32) -> Result<DescribeLogDirsResponse<'static>, Exception> {
         self.respond(|fake| {
             let paths = ["/data"].into_iter().chain(fake.spare_brokers.contains(&broker).then_some("/spare"));
+            let more =
+                fake.more_dirs.iter().enumerate().map(|(number, &usable_bytes)| DescribeLogDirsResult {
+                    log_dir: format!("/more{number}").into(),
+                    total_bytes: 500 * MIB,
+                    usable_bytes,
+                    ..Default::default()
+                });
             DescribeLogDirsResponse {
-                results: paths.map(|path| fake.log_dir(broker, path)).collect(),
+                results: paths.map(|path| fake.log_dir(broker, path)).chain(more).collect(),
                 ..Default::default()
             }
         })

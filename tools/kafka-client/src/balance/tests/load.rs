@@ -165,10 +165,13 @@ fn with_alike_dirs(mib: i64) -> Fake {
 }
 
 #[test]
-fn a_decommission_counts_the_free_space_of_a_shared_volume_once_unless_there_is_no_disk_limit() {
-    for (mib, percent, expected) in
-        [(100, 80, (State::Incomplete, 0)), (80, 80, (State::Done, 4)), (150, 100, (State::Done, 4))]
-    {
+fn a_decommission_counts_the_free_space_of_a_shared_volume_once_below_a_disk_limit_of_99() {
+    for (mib, percent, expected) in [
+        (100, 80, (State::Incomplete, 0)),
+        (80, 80, (State::Done, 4)),
+        (150, 98, (State::Incomplete, 0)),
+        (150, 99, (State::Done, 4)),
+    ] {
         let (mut fake, mut driver) = (with_alike_dirs(mib), driver("one", Task::Decommission(vec![1])));
         driver.settings.set_disk_limit(percent);
         driver.settings.goals.load_margin_percent = None;
@@ -186,4 +189,61 @@ fn evenly_filled_disks_of_one_broker_do_not_count_as_one_volume() {
     fake.spare.insert((2, ("c".into(), 0)), false);
     fake.own_disks.insert(2, (0, 0));
     assert_eq!(run(&mut fake, Task::Decommission(vec![1])).state, State::Done);
+}
+
+#[test]
+fn new_log_dirs_do_not_shorten_the_first_window() {
+    let (mut fake, mut driver) = skewed(0);
+    driver.settings.traffic_window_ms = Some(100_000);
+    for number in 0..8 {
+        fake.more_dirs.push(450 * MIB);
+        assert!(step(&mut fake, &mut driver).unwrap().imbalances.concat().contains("measuring"), "{number}");
+    }
+}
+
+#[test]
+fn log_dirs_whose_free_space_drifts_apart_in_steps_have_one_volume() {
+    let mut fake = Fake::new(2);
+    fake.more_dirs = [450, 452, 451, 400].map(|mib| mib * MIB).into();
+    let snapshot = Snapshot::read(&mut fake).unwrap();
+    let volumes = [0, 1, 2, 3, 4].map(|index| space::volume_of(&snapshot, 1, index));
+    assert_eq!(volumes, [None, Some(1), Some(1), Some(1), None]);
+}
+
+#[test]
+fn a_saved_plan_is_checked_against_the_free_space_of_a_shared_volume() {
+    let mut fake = with_alike_dirs(80);
+    fake.tick();
+    let snapshot = Snapshot::read(&mut fake).unwrap();
+    let plan = driver("one", Task::Decommission(vec![1])).plan_first_stage(&snapshot, &Denials::default());
+    let saved = SavedPlan::new("id".into(), &snapshot, &plan, 80).unwrap();
+    for (mib, percent, expected) in [(80, 80, Some(4)), (150, 80, None), (150, 99, Some(4))] {
+        fake.partition_bytes = mib * MIB;
+        let left = saved.check(&Snapshot::read(&mut fake).unwrap(), percent);
+        assert_eq!(left.ok().map(|moves| moves.len()), expected, "{mib} {percent}");
+    }
+}
+
+#[test]
+fn a_balance_that_fits_only_if_alike_log_dirs_are_separate_disks_is_partial() {
+    // Broker 2 is due two replicas. Of 200 MiB one fits into each log dir, and of 400 MiB none does.
+    let decommission = Task::Decommission(vec![1]);
+    for (task, mib, is_open) in
+        [(Task::Balance, 200, true), (Task::Balance, 400, false), (decommission, 150, false)]
+    {
+        let mut fake = with_alike_dirs(mib);
+        fake.tick();
+        let (snapshot, driver) = (Snapshot::read(&mut fake).unwrap(), driver("one", task));
+        for plan in [Driver::plan, Driver::plan_first_stage] {
+            let plan = plan(&driver, &snapshot, &Denials::default());
+            assert_eq!((plan.is_partial, plan.problems.is_empty()), (is_open, is_open), "{mib}: {plan:?}");
+        }
+    }
+}
+
+#[test]
+fn a_balance_continues_once_alike_log_dirs_prove_to_be_separate_disks() {
+    let mut fake = with_alike_dirs(200);
+    fake.own_disks.insert(2, (0, 0));
+    assert_eq!((run(&mut fake, Task::Balance).state, fake.load(2).0), (State::Done, 2));
 }

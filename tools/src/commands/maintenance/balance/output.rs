@@ -199,9 +199,9 @@ fn percent(percent: Option<u8>) -> String {
 
 fn hint(problem: &Problem) -> Option<&'static str> {
     match problem {
-        Problem::DiskStaysFull { .. } | Problem::Unreachable { obstacle: Obstacle::NoSpace, .. } => {
-            Some("A higher --disk-limit may allow more moves; 100 counts alike log dirs as separate disks.")
-        }
+        Problem::DiskStaysFull { .. } | Problem::Unreachable { obstacle: Obstacle::NoSpace, .. } => Some(
+            "A higher --disk-limit may allow more moves. Use 99 only if alike log dirs are separate disks.",
+        ),
         Problem::Unreachable { obstacle: Obstacle::TooFewRacks, .. } => {
             Some("With --allow-rack-loss, partitions may end in fewer racks.")
         }
