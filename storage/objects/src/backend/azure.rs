@@ -176,10 +176,11 @@ fn issuer(builder: &MicrosoftAzureBuilder, environment: &Props) -> Result<Option
     Ok(match get(Key::CredentialType).as_deref().unwrap_or("auto") {
         _ if is_on(builder, Key::UseEmulator) || is_on(builder, Key::SkipSignature) => None,
         "auto" if has(Key::FabricTokenServiceUrl) && FABRIC.into_iter().all(|(_, key)| has(key)) => {
-            let url = variables.url(variable(environment, Key::FabricTokenServiceUrl))?.unwrap_or_default();
+            variables.url(variable(environment, Key::FabricTokenServiceUrl))?;
+            let url = format!("{}?resource={RESOURCE}", get(Key::FabricTokenServiceUrl).unwrap_or_default());
             FABRIC.iter().try_for_each(|(_, key)| variables.token(variable(environment, *key)).map(drop))?;
             let headers = FABRIC.map(|(name, key)| (name, get(key).unwrap_or_default())).into();
-            Some(Issuer::Fabric { url: format!("{url}?resource={RESOURCE}"), headers })
+            Some(Issuer::Fabric { url, headers, first: get(Key::Token) })
         }
         "auto" if has(Key::Token) || has(Key::AccessKey) => None,
         "auto" | "workload_identity" if has_client && has(Key::FederatedTokenFile) => {

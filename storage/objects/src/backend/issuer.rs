@@ -41,8 +41,8 @@ pub enum Issuer {
     OAuth { url: String, form: Pairs, assertion_file: Option<String> },
     /// The instance metadata of Azure or Google. The fallback is tried if `url` fails.
     Metadata { url: String, fallback_url: Option<String>, headers: Pairs },
-    /// The token service of Microsoft Fabric, which responds with a bare JWT.
-    Fabric { url: String, headers: Pairs },
+    /// The token service of Microsoft Fabric, which responds with a bare JWT. `first` serves until it expires.
+    Fabric { url: String, headers: Pairs, first: Option<String> },
 }
 
 /// Temporary credentials. A bearer token has no key.
@@ -120,11 +120,13 @@ impl Issuer {
                 };
                 Grant::of_bearer_token(&json?)
             }
-            Self::Fabric { url, headers } => {
-                let token = header_value("the access token", Some(&get(http, url, headers).await?))?;
-                let claims = token.split('.').nth(1).and_then(|it| URL_SAFE_NO_PAD.decode(it).ok());
-                let claims: Value = serde_json::from_slice(&claims.unwrap_or_default()).unwrap_or_default();
-                let lifetime = claims["exp"].as_u64().map_or(Duration::from_secs(3600), until);
+            Self::Fabric { url, headers, first } => {
+                let token = match first {
+                    Some(it) if lifetime_of(it) > Some(Duration::from_secs(300)) => it.clone(),
+                    _ => get(http, url, headers).await?,
+                };
+                let token = header_value("the access token", Some(&token))?;
+                let lifetime = lifetime_of(&token).unwrap_or(Duration::from_secs(3600));
                 Ok(Grant { key_id: String::new(), secret_key: String::new(), token: Some(token), lifetime })
             }
         }
@@ -166,6 +168,11 @@ fn header_value(name: &str, value: Option<&str>) -> Result<String, RequestError>
 
 fn invalid(name: &str) -> RequestError {
     RequestError::malformed(format_args!("{name} is missing or invalid"))
+}
+
+fn lifetime_of(jwt: &str) -> Option<Duration> {
+    let claims = URL_SAFE_NO_PAD.decode(jwt.split('.').nth(1)?).ok()?;
+    serde_json::from_slice::<Value>(&claims).ok()?["exp"].as_u64().map(until)
 }
 
 /// The time that is left until so many seconds after 1970.

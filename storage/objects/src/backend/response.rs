@@ -147,12 +147,15 @@ impl Document {
             Self::CompletedUpload if text.contains("<ETag") => {
                 return Ok(Bytes::from_static(b"<Result><ETag>unused</ETag></Result>"));
             }
-            Self::CompletedUpload => false,
             Self::Batch => {
                 let mut headers = text.lines().filter_map(|line| line.split_once(':'));
                 headers.all(|(name, value)| !name.eq_ignore_ascii_case("content-id") || value.trim() == "0")
             }
-            Self::Session => !text.contains("<!") && values.all(|it| is_token(it) && !it.contains('&')),
+            // The XML parser keeps a line feed around a value.
+            Self::Session if !text.contains("<!") && values.all(|it| is_token(it) && !it.contains('&')) => {
+                return Ok(text.replace(|it: char| !it.is_ascii_graphic(), " ").into());
+            }
+            Self::CompletedUpload | Self::Session => false,
         };
         if is_valid { Ok(body) } else { Err(RequestError::malformed("the body is malformed")) }
     }
@@ -167,12 +170,18 @@ mod tests {
     fn s3_express_session_keys_must_fit_into_a_header() {
         let uri = Uri::from_static("/?session");
         let document = Document::of_request(&Method::GET, &uri).unwrap();
-        for (token, is_valid) in
-            [("a+b/c=", true), ("a\nb", false), ("a&#10;b", false), ("<![CDATA[\n]]>", false)]
-        {
+        for (token, is_valid) in [
+            ("a+b/c=", true),
+            ("a\n", true),
+            ("\n", true),
+            ("a\nb", false),
+            ("a&#10;b", false),
+            ("<![CDATA[\n]]>", false),
+        ] {
             let body =
                 format!("<?xml version=\"1.0\"?>\n<Result>\n <SessionToken>{token}</SessionToken></Result>");
-            assert_eq!(document.check(StatusCode::OK, body.into()).is_ok(), is_valid, "{token}");
+            let passed = document.check(StatusCode::OK, body.into()).ok();
+            assert_eq!(passed.map(|body| body.contains(&b'\n')), is_valid.then_some(false), "{token}");
         }
     }
 }

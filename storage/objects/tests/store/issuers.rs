@@ -298,3 +298,12 @@ fn token_of_fabric_may_have_any_expiry() {
         }
     }
 }
+
+#[test]
+fn token_in_the_environment_is_used_before_one_of_fabric() {
+    let setup = Setup::new(AzureSecret);
+    let token = format!("a.{}.c", URL_SAFE_NO_PAD.encode(format!(r#"{{"exp":{}}}"#, u64::MAX)));
+    Rig::new(&format!("{}$AZURE_STORAGE_TOKEN={token}", fabric(&setup))).copy(&setup.segment);
+    assert!(setup.uses_count(&token) > 0);
+    assert_eq!(setup.issuer.count(&["GET /t"]), 0);
+}
