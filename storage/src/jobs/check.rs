@@ -26,12 +26,11 @@ const WHOLE_BYTES_MAX: u64 = 16 << 10;
 const UNINDEXED_BYTES_MAX: u64 = 1 << 20;
 const TXNINDEX_BYTES_MAX: u64 = 1 << 30;
 
-/// Fails if the broker may not write to a partition's directory, or to its active segment.
+/// Fails if the broker may not write to a log's directory, or to a segment, which even a read opens so.
 pub(super) fn writable(disk: &dyn Disk, dir: &Path, entries: &[DirEntry]) -> io::Result<()> {
-    let active = entries.iter().filter_map(|it| names::offset_of(&it.name, names::LOG)).max();
     let suffixes = [names::LOG, names::INDEX, names::TIMEINDEX, names::TXNINDEX];
-    let files = suffixes.into_iter().filter_map(|suffix| Some(names::segment_path(dir, active?, suffix)));
-    files.chain([dir.into()]).try_for_each(|path| disk.check_writable(&path))
+    let files = entries.iter().filter(|it| suffixes.iter().any(|s| names::offset_of(&it.name, s).is_some()));
+    files.map(|it| dir.join(&it.name)).chain([dir.into()]).try_for_each(|path| disk.check_writable(&path))
 }
 
 /// Checks one segment.

@@ -108,6 +108,9 @@ fn put_sidecars(disk: &dyn Disk, work: &SidecarWrite, is_durable: bool) -> io::R
 
 /// Writes a producer snapshot directly under its final name, as Kafka does. Its CRC detects a torn write.
 pub fn write_snapshot(disk: &dyn Disk, piece: &Piece) -> io::Result<()> {
+    if disk.check_writable(&piece.path).is_err() {
+        ignore_missing(disk.remove_file(&piece.path))?;
+    }
     let file = disk.open(&piece.path, OpenMode::Truncate)?;
     file.write_at(&piece.bytes, 0)?;
     file.sync_all()

@@ -85,10 +85,10 @@ fn a_partition_behind_a_dead_link_is_reported_and_returns_with_its_target() {
 #[test]
 fn a_partition_that_is_not_writable_at_startup_is_reported_and_returns_without_a_restart() {
     let mut node = Node::up("read-only", &[("log.retention.ms", "-1"), ("log.roll.ms", "1000")]);
-    // Each topic is named after the file that becomes read-only. The broker writes the first four in place.
+    // Each topic is named after the file that becomes read-only. The broker opens the first five for writing.
     let topics =
         ["dir", "log", "index", "timeindex", "old", "snapshot", "leader-epoch-checkpoint", "metadata"];
-    let (in_place, replaced) = topics.split_at(4);
+    let (in_place, replaced) = topics.split_at(5);
     let roll = |node: &Node, topic, count: i64| {
         eventually("a record is acknowledged", || {
             try_produce(node, topic, 1_700_000_000_000 + count * 10_000)
