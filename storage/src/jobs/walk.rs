@@ -93,13 +93,15 @@ impl<'f> Walk<'f> {
         self.next(FIRST_BYTES, if is_large { FIRST_BYTES } else { 4 * HEADER_READ_BYTES }, None)
     }
 
-    /// Whether the next batch is in no transaction, has these offsets, and fits the header after it.
+    /// Whether the next batch is in no transaction, has these offsets, and adjoins the header after it.
     pub(super) fn is_plain(&mut self, offsets: Range<Offset>, size: u32) -> io::Result<bool> {
         let Step::Batch { position, header, .. } = self.next_header_after(size)? else { return Ok(false) };
         let end = std::mem::replace(&mut self.position, position);
-        let fits = end == self.len || self.header_at(end)?.is_some_and(|next| header.last < next.base);
+        let next = self.header_at(end)?.filter(|next| next.magic == header.magic).map(|next| next.base);
         let is_within = offsets.start <= header.base && header.last < offsets.end;
-        Ok(fits && is_within && !header.transactional() && !header.control())
+        let fits =
+            is_within && Some(header.last.plus(1)) == if end == self.len { Some(offsets.end) } else { next };
+        Ok(fits && !header.transactional() && !header.control())
     }
 
     pub fn seek(&mut self, position: u64) {

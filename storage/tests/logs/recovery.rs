@@ -109,6 +109,8 @@ fn a_startup_without_snapshots_finds_a_header_that_would_mislead_its_replay() {
         ("p p p p | p", size + 7, 2),
         ("p p p p | p", size + 7, 1),
         ("p p p p | p", size + 11, 2),
+        ("p p p p | p", size + 11, 8),
+        ("p p p p | p", size + 11, 0x10),
         ("p p p p | p", size + 22, 0x10),
         ("p p p p | p", size + 22, 0x20),
         ("d1 c1 p p | p", size + 22, 0x30),
