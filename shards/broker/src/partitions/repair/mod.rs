@@ -36,7 +36,7 @@ use crate::partitions::lifecycle::Entry;
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::partition::Role;
 use crate::partitions::{Partitions, hole_fields};
-use run::{Outcome, RESIGN_INTERVAL_MS, Run};
+use run::{Outcome, Run};
 
 /// The pause after a repair that has gained nothing doubles from this on.
 const BACKOFF_MS_MIN: i64 = 20;
@@ -54,9 +54,9 @@ const LOST: &str = "records are lost: no replica has them intact";
 const WAITS: &str = "no replica that is online can repair the log; readers wait for these brokers, which are \
                      stopped or have only a part of a compacted log. Start them, or give the records up: \
                      reassign the partition to its other in-sync replicas alone, and then add replicas";
-const ELECT: &str = "no replica that is online can repair the log; these brokers have only a part of a \
-                     compacted log, but may have the only copy of these records. Keep their replicas, and \
-                     elect an in-sync one as the leader unless one leads already";
+const ELECT: &str = "no replica that is online can repair the log; these brokers are stopped or have only a \
+                     part of a compacted log, but may have the only copy of these records. Keep their replicas, \
+                     start them, and elect an in-sync one as the leader. If it has a hole too, restore a backup";
 
 #[derive(Default)]
 pub(in crate::partitions) struct Repairs {
@@ -309,8 +309,7 @@ impl Partitions {
             if is_due || is_outdated {
                 (case.retry_at, case.backoff_ms) = (now.mono, 0);
             } else if damaged.is_leader && !was_leader {
-                // If this attempt fails too early for a resignation, the next one must follow soon.
-                (case.retry_at, case.backoff_ms) = (now.mono, case.backoff_ms.min(RESIGN_INTERVAL_MS / 2));
+                case.retry_at = now.mono;
             }
             let is_awaited = |id: &BrokerId| *id != own && !case.lacking.contains(id);
             let awaited = Vec::from_iter(image.replicas.iter().copied().filter(is_awaited));

@@ -54,7 +54,7 @@ use crate::peers;
 const POLL_MS: i64 = 20;
 const SWAP_RETRY_MS: i64 = 1_000;
 /// The next leader may have a hole and no space either.
-pub(super) const RESIGN_INTERVAL_MS: i64 = 120_000;
+const RESIGN_INTERVAL_MS: i64 = 120_000;
 /// A leader resigns from this many failures on, each of which may have cost a copy of a segment.
 const RESIGN_FAILURES_COUNT: u32 = 5;
 /// An I/O error fails the log dir once there were this many since the last swap.
