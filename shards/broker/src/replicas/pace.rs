@@ -22,7 +22,7 @@ pub(super) struct Pace {
     sent_at: Mono,
     /// Those of the last two fetches. The shorter one counts, so that a single hiccup changes nothing.
     round_trips: [Duration; 2],
-    /// The responses since the last one that had to wait. The size limit doubles with each, from
+    /// The responses since the last wait of over a round trip. The size limit doubles with each, from
     /// [`RESPONSE_SIZE_MIN`]. A wait is bounded, so fetchers with full responses would take a whole disk.
     unpaused_count: u32,
     /// The recently fetched records minus twice the committed ones.
@@ -44,8 +44,9 @@ impl Pace {
     /// The budgets allow the next fetch at `allowed_at`.
     pub fn on_response(&mut self, now: Mono, allowed_at: Mono) {
         self.paused_until = if self.gain >= 0.0 { allowed_at } else { now };
-        self.unpaused_count = if allowed_at > now { 0 } else { self.unpaused_count.saturating_add(1) };
         self.round_trips = [now.since(self.sent_at), self.round_trips[0]];
+        let is_paused = allowed_at > now.after(self.round_trips[0]);
+        self.unpaused_count = if is_paused { 0 } else { self.unpaused_count.saturating_add(1) };
         self.gain = self.gain.min(self.gain * DECAY);
     }
 
@@ -85,7 +86,12 @@ mod tests {
 
     #[test]
     fn catch_up_that_has_to_wait_fetches_small_responses_on_any_broker_and_network() {
-        assert_eq!([run(false, 1, 99, 0), run(true, 50, 50, 0)], [(2, 256); 2]);
+        assert_eq!([run(false, 1, 99, 0), run(true, 49, 51, 0)], [(2, 256); 2]);
+    }
+
+    #[test]
+    fn a_far_catch_up_keeps_its_large_responses_after_a_short_wait() {
+        assert_eq!(run(false, 50, 2, 0).1, 10_240);
     }
 
     #[test]

@@ -215,7 +215,8 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
             }
             // Recent records may have been evicted, and a catch-up is paced only for its cold ranges.
             if fetch.is_catch_up && cx.node.identity.dirs.iter().any(|dir| dir.budget.load().wait_ms > 0) {
-                let results = fetch.entries.iter_mut().flat_map(|entry| &mut entry.result);
+                let granted = fetch.entries.iter_mut().filter(|entry| entry.granted > 0);
+                let results = granted.take(READS_MAX as usize).flat_map(|entry| &mut entry.result);
                 let plans = results.filter(|result| result.tail.is_none()).flat_map(|it| &mut it.plan);
                 plans.for_each(|plan| plan.is_checked |= std::mem::take(&mut plan.resident));
             }

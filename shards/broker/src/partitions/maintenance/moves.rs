@@ -360,7 +360,7 @@ impl Moves {
         let cost = copied.saturating_sub(free_bytes);
         let charge = |dir| node.charge_background(now, Some(dir), Background::Move, cost);
         let allowed_at = charge(from).max(charge(*dir));
-        replica.is_paced = allowed_at > now;
+        replica.is_paced = allowed_at > now || (cost == 0 && replica.is_paced);
         if must_hold {
             one.stage = Stage::Held;
         } else if replica.is_stuck() || (is_near && is_busy) {
