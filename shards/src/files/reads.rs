@@ -25,7 +25,6 @@ use crate::files::direct::{Direct, ReadMethod};
 use crate::files::disk;
 use crate::files::gate::{self, Gate, Permit};
 use crate::mailbox::Mailbox;
-use crate::net::output::LOAD_SIZE_MAX;
 
 /// A queued read.
 pub struct Read {
@@ -153,7 +152,7 @@ impl Reads {
     /// Returns the read if it may start now, and otherwise leaves it at the gate.
     fn pass_gate<B: Backend>(&mut self, index: usize, mut read: Read, backend: &B) -> Option<Read> {
         let may_wait = read.is_bulk && read.len > SMALL_SIZE_MAX;
-        disk::on_read(&read.file, may_wait || (read.conn.is_some() && read.len >= LOAD_SIZE_MAX));
+        disk::on_read(&read.file, may_wait);
         if !may_wait {
             return Some(read);
         }

@@ -22,7 +22,7 @@ use crate::files::volume::Access;
 use crate::sys;
 
 /// Bytes per read that replaces a `sendfile`. A stalled client pins this much memory.
-pub const LOAD_SIZE_MAX: usize = 128 << 10;
+const LOAD_SIZE_MAX: usize = 128 << 10;
 /// The most bytes of a file that are looked up in the page cache at once. A send buffer seldom takes more.
 const CHECKED_SIZE_MAX: usize = 4 << 20;
 /// The maximum slices per vectored send, which is the kernel's limit. A Fetch response has two slices for

@@ -9,6 +9,7 @@
 //! - the last page of a file is never due, so write-back makes no append wait for a stable page;
 //! - a file is forgotten once it has been clean for ten seconds.
 
+use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::{Arc, Weak};
@@ -42,7 +43,7 @@ pub struct FileKey(pub u64);
 pub struct Queue<F, R> {
     pub window: Window,
     files: Map<FileKey, Dirty<F>>,
-    /// The first has its turn. Those that a sync waits for come first, the shortest wait before the others.
+    /// The first has its turn. Those that a sync waits for come first, by `awaited_by`.
     ready: VecDeque<FileKey>,
     ready_since: Mono,
     /// Every file once, with the time from which all of it may become due.
@@ -66,6 +67,8 @@ struct Dirty<F> {
     end: u64,
     /// A sync waits until `from` is here.
     awaited_end: u64,
+    /// When it would pass with a quarter of the device, so that smaller files overtake it only for so long.
+    awaited_by: u64,
 }
 
 /// A range to write back.
@@ -100,7 +103,15 @@ impl<F, R> Queue<F, R> {
         assert!(start < end);
         let dirty = self.files.entry(key).or_insert_with(|| {
             self.aging.push_back((now.after_ms(AGE_MS), key));
-            Dirty { file: Weak::new(), kept: None, from: start, due_end: start, end, awaited_end: 0 }
+            Dirty {
+                file: Weak::new(),
+                kept: None,
+                from: start,
+                due_end: start,
+                end,
+                awaited_end: 0,
+                awaited_by: 0,
+            }
         });
         self.backlog_bytes -= dirty.due_end - dirty.from;
         dirty.file = Arc::downgrade(file);
@@ -119,13 +130,14 @@ impl<F, R> Queue<F, R> {
         keys.retain(|key| self.files.contains_key(key));
         for key in &keys {
             self.make_due(now, *key, u64::MAX);
-            self.files.entry(*key).and_modify(|dirty| dirty.awaited_end = dirty.due_end);
+            let dirty = self.files.get_mut(key).expect("the file is known");
+            let wait_us = 4_000_000 * (dirty.due_end - dirty.from) / self.window.rate().max(1_000);
+            let by = only.map_or(u64::MAX, |_| now.0 + 1_000 * wait_us);
+            dirty.awaited_by = if dirty.is_awaited() { by.min(dirty.awaited_by) } else { by };
+            dirty.awaited_end = dirty.due_end;
         }
-        // No sync then waits longer than if all of them shared the device.
-        self.ready.make_contiguous().sort_by_key(|key| match &self.files[key] {
-            dirty if dirty.is_awaited() => dirty.awaited_end - dirty.from,
-            _ => u64::MAX,
-        });
+        let rank = |dirty: &Dirty<F>| Reverse(dirty.is_awaited().then_some(Reverse(dirty.awaited_by)));
+        self.ready.make_contiguous().sort_by_key(|key| rank(&self.files[key]));
         keys
     }
 
@@ -191,7 +203,7 @@ impl<F, R> Queue<F, R> {
         let slack_bytes = self.window.bytes() + SLACK_BYTES_MAX.min(rate / 10);
         let excess_bytes = self.backlog_bytes.saturating_sub(slack_bytes);
         DeviceLoad {
-            rate: rate.max(self.window.own_rate),
+            rate: self.window.own_rate.clamp(rate, 6 * rate),
             write_bytes: self.backlog_bytes,
             read_bytes: self.reads_bytes,
             wait_ms: excess_bytes * 1_000 / rate,

@@ -312,6 +312,17 @@ fn a_sync_is_overtaken_only_by_a_later_one_that_has_less_to_write() {
 }
 
 #[test]
+fn a_sync_that_has_waited_long_is_not_overtaken_and_one_of_all_files_overtakes_none() {
+    let mut bench = Bench::new(FAST);
+    bench.append(0, 20 * MIB);
+    bench.queue.expedite(bench.now, Some(FileKey(0)));
+    (1..3).for_each(|index| bench.append(index, 2 * MIB));
+    bench.queue.expedite(bench.now, None);
+    bench.queue.expedite(bench.now.after_ms(1_000), Some(FileKey(2)));
+    assert_eq!(drain(&mut bench), [(0, 0, 20_480), (2, 0, 2048), (1, 0, 2048)]);
+}
+
+#[test]
 fn a_truncated_file_is_written_back_again_and_a_closed_one_is_dropped() {
     let mut bench = Bench::new(FAST);
     bench.append(0, 3 * MIB);

@@ -1,7 +1,6 @@
 //! Tunes and measures the connections that the state machine has named as those of other nodes.
 
 use std::os::fd::AsFd;
-use std::sync::LazyLock;
 
 use broker::messages::ids::ConnId;
 use broker::messages::peer::LinkPeer;
@@ -10,12 +9,6 @@ use super::Sockets;
 use crate::net::links::Link;
 use crate::reports::LinkReport;
 use crate::sys;
-
-/// Otherwise Linux halves the congestion window for each retransmission timeout in which a connection has
-/// sent nothing. With the short timeout, a large response after a pause would then take several round trips.
-static KEEPS_WINDOW_AFTER_IDLE: LazyLock<bool> = LazyLock::new(|| {
-    std::fs::read("/proc/sys/net/ipv4/tcp_slow_start_after_idle").is_ok_and(|text| text == b"0\n")
-});
 
 impl Sockets {
     /// A connection keeps its first peer.
@@ -28,7 +21,9 @@ impl Sockets {
         // The dialer has tuned an outbound connection.
         if conn.listener.is_some() {
             sys::tcp::tune_accepted_link(&conn.transport.socket);
-            if *KEEPS_WINDOW_AFTER_IDLE {
+            // Otherwise Linux halves the congestion window for each retransmission timeout in which nothing
+            // was sent. With the short timeout, a large response after a pause would take several round trips.
+            if std::fs::read("/proc/sys/net/ipv4/tcp_slow_start_after_idle").is_ok_and(|it| it == b"0\n") {
                 sys::tcp::shorten_retransmission_timeout(&conn.transport.socket);
             }
         }
