@@ -187,7 +187,8 @@ fn read_ahead(host: &Host, mount: &Mount) -> Option<Finding> {
     let kb = queue_setting(&device, "read_ahead_kb").filter(|_| mount.kind == "ext4")?;
     let finding = Finding::ok("read-ahead", format!("{kb} KiB"));
     let why = "Lagging consumers read faster with it, but they fill the disk's queue, and on ext4 producers then wait for up to hundreds of milliseconds.";
-    let change = format!("use XFS; or run blockdev --setra 256 {}, and restart the node", mount.source);
+    let change =
+        format!("use XFS; or run blockdev --setra 256 {} at every boot, and restart the node", mount.source);
     Some(if kb > GATED_READ_AHEAD_KB_MAX { finding.warn(why, &change).optional() } else { finding })
 }
 

@@ -98,7 +98,7 @@ impl Lags {
     }
 
     /// Prefers what members read, since an abandoned group's lag only grows. A tenth is kept for the largest
-    /// lags, such as that of a group whose last member has crashed.
+    /// lags, which members without any would crowd out.
     fn limited(mut self, series_max: usize) -> Self {
         self.series.sort_by_key(|it| Reverse((it.lag.unwrap_or(0), it.unavailable)));
         let reserved_count = self.series.len().min(series_max / 10);
