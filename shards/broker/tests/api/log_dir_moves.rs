@@ -170,6 +170,27 @@ fn a_move_waits_for_the_disk_budget_and_completes_beside_a_producer() {
 }
 
 #[test]
+fn a_move_of_a_slowly_growing_log_keeps_its_steps_short_on_a_saturated_disk() {
+    let mut rig = node(&[]);
+    create(&mut rig, "t");
+    (0..24).for_each(|_| rig.produce_sized("t", 0, 1_000_000));
+    let [_, there] = there_and_back(&mut rig);
+    rig.hold().jobs = true;
+    let _ = rig.send(2, &to(there, "t"));
+    rig.hold().jobs = false;
+    let mut count = 0;
+    let ms = time_until(&mut rig, true, |rig| {
+        count += 1;
+        if count == 2 {
+            rig.run_jobs();
+        }
+        rig.produce_sized("t", 0, 70_000);
+        count > 2 && places(rig) == [there]
+    });
+    assert!(ms >= 5_000, "{ms} ms");
+}
+
+#[test]
 fn a_partition_moves_while_it_is_written_to() {
     let mut rig = node(&[]);
     create(&mut rig, "t");
