@@ -267,7 +267,7 @@ static ROWS: &[Metric] = table! {
     gauge("kafka.server:type=ReplicaManager,name=UnderMinIsrPartitionCount", |v, out| one(out, count(v, is_under_min_isr))).of_partitions();
     /// Partitions led by this broker whose ISR size equals min.insync.replicas.
     gauge("kafka.server:type=ReplicaManager,name=AtMinIsrPartitionCount", |v, out| one(out, count(v, is_at_min_isr))).of_partitions();
-    /// Replicas on this broker that are offline.
+    /// Replicas on this broker that are offline, apart from those that it retries to open.
     gauge("kafka.server:type=ReplicaManager,name=OfflineReplicaCount", |v, out| one(out, count(v, |p| p.is_offline))).of_partitions();
     /// Partitions led by this broker that are being reassigned.
     gauge("kafka.server:type=ReplicaManager,name=ReassigningPartitions", |v, out| one(out, count(v, |p| p.is_led && p.is_reassigned))).of_partitions();
