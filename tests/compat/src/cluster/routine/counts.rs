@@ -48,16 +48,19 @@ impl Counts {
                 // The step that caused a gap may have begun just after the last progress.
                 let first = gaps.find_map(|(start, length)| Some((step_at(start + STALL / 10)?, length)));
                 if let Some((step, length)) = first {
-                    add(format!("no progress for {limit:?}"), step, format!("for {length:.0?}"));
+                    add(gap_kind(limit), step, format!("for {length:.0?}"));
                 }
             }
         }
         counts
     }
 
-    /// Describes each kind that none of the `others` has.
+    /// Describes each kind that none of the `others` has. What an application sees once it hangs differs
+    /// from run to run, so a library and role that hangs in all of them is not compared.
     pub fn missing_from(&self, others: &[Self]) -> Vec<String> {
-        let missing = self.0.iter().filter(|(key, _)| others.iter().all(|other| !other.0.contains_key(key)));
+        let runs_with = |key: &Key| others.iter().filter(|other| other.0.contains_key(key)).count();
+        let hangs = |key: &Key| runs_with(&(key.0, key.1, gap_kind(HANG))) == others.len();
+        let missing = self.0.iter().filter(|(key, _)| runs_with(key) == 0 && !hangs(key));
         let describe = |((library, role, kind), it): (&Key, &Occurrences)| {
             format!("{library} {role:?}: {kind}, {} times in {:?}, first: {}", it.count, it.steps, it.first)
         };
@@ -74,6 +77,10 @@ impl Counts {
             println!("{library:<13} {:<12} {:>7} {theirs:>10}  {kind}", format!("{role:?}"), count(self));
         }
     }
+}
+
+fn gap_kind(limit: Duration) -> String {
+    format!("no progress for {limit:?}")
 }
 
 #[cfg(test)]
@@ -124,5 +131,15 @@ mod tests {
         assert_eq!(ours.missing_from(&kafka).len(), 1);
         kafka.push(run(Role::Copier, &STEADY, &[(90, "a")]));
         assert!(ours.missing_from(&kafka).is_empty());
+    }
+
+    #[test]
+    fn a_hang_excuses_every_kind_in_its_role_and_a_stall_does_not() {
+        let ours = run(Role::Copier, &STEADY, &[(40, "a")]);
+        assert!(ours.missing_from(&[run(Role::Copier, &[29, 35], &[])]).is_empty());
+        let once = [run(Role::Copier, &[29, 35], &[]), run(Role::Copier, &STEADY, &[])];
+        assert_eq!(ours.missing_from(&once).len(), 1);
+        assert_eq!(ours.missing_from(&[run(Role::Consumer, &[29, 35], &[])]).len(), 1);
+        assert_eq!(ours.missing_from(&[run(Role::Copier, &[29, 55, 70, 85], &[])]).len(), 1);
     }
 }

@@ -6,9 +6,10 @@
 //! reassignments and changes of broker configs. No node is killed, since Kafka's errors after a kill would
 //! excuse ours after a clean stop.
 //!
-//! Every kind that a library sees in a role on Corelog must also occur there on Kafka. Chance decides whether
-//! a stop catches a request in flight, so Kafka runs again while a kind is missing, up to
-//! `ROUTINE_KAFKA_RUNS` times in all. Corelog runs once, and nothing that it shows is discarded.
+//! Every kind that a library sees in a role on Corelog must also occur there on Kafka, unless that role
+//! hangs on Kafka. Chance decides whether a stop catches a request in flight, so Kafka runs again while a
+//! kind is missing, up to `ROUTINE_KAFKA_RUNS` times in all. Corelog runs once, and nothing that it shows is
+//! discarded.
 //!
 //! `CORELOG_KEEP=1` keeps the logs of the nodes, and those of the libraries with every error and its time.
 
@@ -133,6 +134,11 @@ impl Run {
         // librdkafka hangs if a group's coordinator leaves the metadata between two transactions.
         for pause_ms in [700, 900, 1_100, 1_300, 1_500, 2_000] {
             start("librdkafka", Role::Copier, "input", pause_ms);
+        }
+        // Platformatic fails a record if it has sent nothing to a stopping leader before that leaves. With
+        // two producers, chance would decide on which broker that happens.
+        for pause_ms in (600..1_200).step_by(40) {
+            start("platformatic", Role::Producer, "output", pause_ms);
         }
         let find_idle = || {
             let all = run.applications.all();
