@@ -376,7 +376,7 @@ long_part() {
       count ON_OFF_SEED 1 2; count ON_OFF_SEEDS 1 4; compat cluster on-off;;
     cluster:slow-requests) need_mounts; CLUSTER_FULL=1 it --test cluster planted_causes:: -- --nocapture && compat cluster slow-requests --full;;
     cluster:duplicates) count DUPLICATES_SEED 1 2; count DUPLICATES_RUNS 3 8; compat cluster duplicates;;
-    cluster:routine) need node npm go; count ROUTINE_KAFKA_RUNS 3 3; compat cluster routine;;
+    cluster:routine) need node npm go; count ROUTINE_RUNS 3 3; compat cluster routine;;
     cluster:groups) compat share-streams mixed;;
     cluster:tiered) compat tiered mixed;;
     cluster:moves*) compat tiered "$2";;

@@ -54,28 +54,29 @@ impl Counts {
         }
         counts
     }
+}
 
-    /// Describes each kind that none of the `others` has. What an application sees once it hangs differs
-    /// from run to run, so a library and role that hangs in all of them is not compared.
-    pub fn missing_from(&self, others: &[Self]) -> Vec<String> {
-        let runs_with = |key: &Key| others.iter().filter(|other| other.0.contains_key(key)).count();
-        let hangs = |key: &Key| runs_with(&(key.0, key.1, gap_kind(HANG))) == others.len();
-        let missing = self.0.iter().filter(|(key, _)| runs_with(key) == 0 && !hangs(key));
-        let describe = |((library, role, kind), it): (&Key, &Occurrences)| {
-            format!("{library} {role:?}: {kind}, {} times in {:?}, first: {}", it.count, it.steps, it.first)
-        };
-        missing.map(describe).collect()
-    }
+/// Describes each kind that all of our runs have, and none of Kafka's. What an application sees once it hangs
+/// differs from run to run, so a library and role that always hangs on Kafka is not compared.
+pub fn missing(ours: &[Counts], kafka: &[Counts]) -> Vec<String> {
+    let all_have = |runs: &[Counts], key: &Key| runs.iter().all(|run| run.0.contains_key(key));
+    let is_excused = |key: &Key| {
+        kafka.iter().any(|run| run.0.contains_key(key)) || all_have(kafka, &(key.0, key.1, gap_kind(HANG)))
+    };
+    let describe = |((library, role, kind), it): (&Key, &Occurrences)| {
+        format!("{library} {role:?}: {kind}, {} times in {:?}, first: {}", it.count, it.steps, it.first)
+    };
+    ours[0].0.iter().filter(|(key, _)| all_have(ours, key) && !is_excused(key)).map(describe).collect()
+}
 
-    /// Prints a row for each kind, with a count for each of Kafka's runs.
-    pub fn print_beside(&self, kafka: &[Self]) {
-        println!("{:<13} {:<12} {:>7} {:>10}  kind", "library", "role", "Corelog", "Kafka");
-        let keys = BTreeSet::from_iter(kafka.iter().chain([self]).flat_map(|counts| counts.0.keys()));
-        for key @ (library, role, kind) in keys {
-            let count = |counts: &Self| counts.0.get(key).map_or(0, |it| it.count).to_string();
-            let theirs = Vec::from_iter(kafka.iter().map(count)).join(", ");
-            println!("{library:<13} {:<12} {:>7} {theirs:>10}  {kind}", format!("{role:?}"), count(self));
-        }
+/// Prints a row for each kind, with a count for each run.
+pub fn print(ours: &[Counts], kafka: &[Counts]) {
+    println!("{:<13} {:<12} {:>12} {:>12}  kind", "library", "role", "Corelog", "Kafka");
+    let keys = BTreeSet::from_iter(ours.iter().chain(kafka).flat_map(|run| run.0.keys()));
+    for key @ (library, role, kind) in keys {
+        let count = |run: &Counts| run.0.get(key).map_or(0, |it| it.count).to_string();
+        let [left, right] = [ours, kafka].map(|runs| Vec::from_iter(runs.iter().map(count)).join(", "));
+        println!("{library:<13} {:<12} {left:>12} {right:>12}  {kind}", format!("{role:?}"));
     }
 }
 
@@ -125,21 +126,29 @@ mod tests {
 
     #[test]
     fn a_kind_is_excused_only_by_the_same_kind_in_the_same_role() {
-        let ours = run(Role::Copier, &STEADY, &[(40, "a"), (50, "a")]);
+        let ours = [run(Role::Copier, &STEADY, &[(40, "a"), (50, "a")])];
         let mut kafka =
             vec![run(Role::Copier, &STEADY, &[(40, "b")]), run(Role::Producer, &STEADY, &[(40, "a")])];
-        assert_eq!(ours.missing_from(&kafka).len(), 1);
+        assert_eq!(missing(&ours, &kafka).len(), 1);
         kafka.push(run(Role::Copier, &STEADY, &[(90, "a")]));
-        assert!(ours.missing_from(&kafka).is_empty());
+        assert!(missing(&ours, &kafka).is_empty());
+    }
+
+    #[test]
+    fn a_kind_counts_only_if_every_run_of_ours_has_it() {
+        let with = |errors| run(Role::Copier, &STEADY, errors);
+        let ours = [with(&[(40, "a"), (40, "b")]), with(&[(40, "b"), (40, "c")])];
+        let found = missing(&ours, &[with(&[])]);
+        assert!(matches!(&found[..], [only] if only.starts_with("java Copier: b,")), "{found:?}");
     }
 
     #[test]
     fn a_hang_excuses_every_kind_in_its_role_and_a_stall_does_not() {
-        let ours = run(Role::Copier, &STEADY, &[(40, "a")]);
-        assert!(ours.missing_from(&[run(Role::Copier, &[29, 35], &[])]).is_empty());
+        let ours = [run(Role::Copier, &STEADY, &[(40, "a")])];
+        assert!(missing(&ours, &[run(Role::Copier, &[29, 35], &[])]).is_empty());
         let once = [run(Role::Copier, &[29, 35], &[]), run(Role::Copier, &STEADY, &[])];
-        assert_eq!(ours.missing_from(&once).len(), 1);
-        assert_eq!(ours.missing_from(&[run(Role::Consumer, &[29, 35], &[])]).len(), 1);
-        assert_eq!(ours.missing_from(&[run(Role::Copier, &[29, 55, 70, 85], &[])]).len(), 1);
+        assert_eq!(missing(&ours, &once).len(), 1);
+        assert_eq!(missing(&ours, &[run(Role::Consumer, &[29, 35], &[])]).len(), 1);
+        assert_eq!(missing(&ours, &[run(Role::Copier, &[29, 55, 70, 85], &[])]).len(), 1);
     }
 }

@@ -7,9 +7,9 @@
 //! excuse ours after a clean stop.
 //!
 //! Every kind that a library sees in a role on Corelog must also occur there on Kafka, unless that role
-//! hangs on Kafka. Chance decides whether a stop catches a request in flight, so Kafka runs again while a
-//! kind is missing, up to `ROUTINE_KAFKA_RUNS` times in all. Corelog runs once, and nothing that it shows is
-//! discarded.
+//! always hangs on Kafka. Chance decides whether a stop catches a request in flight, and Kafka's own runs
+//! differ in their kinds. So while a kind is missing, the brokers run again in turns, up to `ROUTINE_RUNS`
+//! times each. A kind fails the check if all of Corelog's runs have it, and none of Kafka's.
 //!
 //! `CORELOG_KEEP=1` keeps the logs of the nodes, and those of the libraries with every error and its time.
 
@@ -67,20 +67,22 @@ struct Run {
 
 /// Returns how many checks failed.
 pub fn run() -> u32 {
-    let runs_max = std::env::var("ROUTINE_KAFKA_RUNS").map_or(3, |text| text.parse().expect("a number"));
+    let runs_max = std::env::var("ROUTINE_RUNS").map_or(3, |text| text.parse().expect("a number"));
     let mut report = Report::new("cluster");
     report.check("applications see no kind of error, stall or hang that they do not see on Kafka", || {
-        let ours = count(Broker::Corelog)?;
-        let mut kafka = Vec::new();
+        let (mut ours, mut kafka) = (vec![count(Broker::Corelog)?], Vec::new());
         loop {
-            kafka.push(count(Broker::KAFKA).map_err(|error| format!("on Kafka: {error}"))?);
-            ours.print_beside(&kafka);
-            match ours.missing_from(&kafka) {
-                missing if missing.is_empty() => return Ok(format!("{} runs of Kafka", kafka.len())),
-                missing if kafka.len() >= runs_max => {
-                    return Err(format!("only on Corelog:\n  {}", missing.join("\n  ")));
-                }
-                _ => {}
+            if kafka.len() < ours.len() {
+                kafka.push(count(Broker::KAFKA).map_err(|error| format!("on Kafka: {error}"))?);
+            } else {
+                ours.push(count(Broker::Corelog)?);
+            }
+            counts::print(&ours, &kafka);
+            let missing = counts::missing(&ours, &kafka);
+            if missing.is_empty() {
+                return Ok(format!("{} runs of Corelog, {} of Kafka", ours.len(), kafka.len()));
+            } else if kafka.len() >= runs_max {
+                return Err(format!("only on Corelog:\n  {}", missing.join("\n  ")));
             }
         }
     });
