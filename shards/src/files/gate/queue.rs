@@ -9,7 +9,6 @@
 //! - the last page of a file is never due, so write-back makes no append wait for a stable page;
 //! - a file is forgotten once it has been clean for ten seconds.
 
-use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::{Arc, Weak};
@@ -132,11 +131,11 @@ impl<F, R> Queue<F, R> {
             self.make_due(now, *key, u64::MAX);
             let dirty = self.files.get_mut(key).expect("the file is known");
             let wait_us = 4_000_000 * (dirty.due_end - dirty.from) / self.window.rate().max(1_000);
-            let by = only.map_or(u64::MAX, |_| now.0 + 1_000 * wait_us);
+            let by = only.map_or(u64::MAX - 1, |_| now.0 + 1_000 * wait_us);
             dirty.awaited_by = if dirty.is_awaited() { by.min(dirty.awaited_by) } else { by };
             dirty.awaited_end = dirty.due_end;
         }
-        let rank = |dirty: &Dirty<F>| Reverse(dirty.is_awaited().then_some(Reverse(dirty.awaited_by)));
+        let rank = |dirty: &Dirty<F>| if dirty.is_awaited() { dirty.awaited_by } else { u64::MAX };
         self.ready.make_contiguous().sort_by_key(|key| rank(&self.files[key]));
         keys
     }

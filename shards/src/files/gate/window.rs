@@ -67,13 +67,7 @@ pub struct Window {
 impl Default for Window {
     fn default() -> Self {
         let rate = BYTES_MIN * 1_000_000_000 / TARGET_NS_MIN;
-        Self {
-            bytes: BYTES_MIN,
-            rate,
-            own_rate: rate,
-            probes: Default::default(),
-            in_flight: VecDeque::new(),
-        }
+        Self { bytes: BYTES_MIN, rate, own_rate: rate, probes: <_>::default(), in_flight: VecDeque::new() }
     }
 }
 
