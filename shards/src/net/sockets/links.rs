@@ -22,7 +22,7 @@ impl Sockets {
         if conn.listener.is_some() {
             sys::tcp::tune_accepted_link(&conn.transport.socket);
             // Otherwise Linux halves the congestion window for each retransmission timeout in which nothing
-            // was sent. With the short timeout, a large response after a pause would take several round trips.
+            // was sent. With the short timeout, a large response after a pause needs several round trips.
             if std::fs::read("/proc/sys/net/ipv4/tcp_slow_start_after_idle").is_ok_and(|it| it == b"0\n") {
                 sys::tcp::shorten_retransmission_timeout(&conn.transport.socket);
             }

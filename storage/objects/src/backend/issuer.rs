@@ -41,7 +41,7 @@ pub enum Issuer {
     OAuth { url: String, form: Pairs, assertion_file: Option<String> },
     /// The instance metadata of Azure or Google. The fallback is tried if `url` fails.
     Metadata { url: String, fallback_url: Option<String>, headers: Pairs },
-    /// The token service of Microsoft Fabric, which responds with a bare JWT. `first` serves until it expires.
+    /// Microsoft Fabric's token service, which responds with a bare JWT. `first` serves until it expires.
     Fabric { url: String, headers: Pairs, first: Option<String> },
 }
 
