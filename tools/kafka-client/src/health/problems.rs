@@ -270,7 +270,7 @@ fn of_partitions(degraded: &Degraded<'_>, brokers: &BTreeMap<i32, Broker>) -> Ve
         let of_leaders = leaders.iter().map(|id| {
             format!("No follower keeps up with leader {id}: check its network, and that other brokers can reach it.")
         });
-        let lagging = "runs, but its replicas are not in sync: it is catching up, slow, out of disk space or stopping";
+        let lagging = "runs, but its replicas are not in sync: it is stopping, catching up, slow or out of disk space";
         let of_followers =
             known.iter().map(|(id, why)| format!("Broker {id} {}.", why.as_deref().unwrap_or(lagging)));
         let causes = Vec::from_iter(of_leaders.chain(of_followers));
