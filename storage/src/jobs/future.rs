@@ -25,7 +25,7 @@ use crate::names;
 use crate::segment::SegmentId;
 
 /// Approximate bytes copied per step.
-const STEP_BYTES: u64 = 8 << 20;
+pub const STEP_BYTES: u64 = 8 << 20;
 /// Bytes per read and write.
 const BUFFER_BYTES: u64 = 1 << 20;
 /// Bytes copied between syncs. The next sync, and a shutdown, wait for them.

@@ -47,14 +47,23 @@ fn create(rig: &mut Rig, name: &'static str) -> i16 {
 }
 
 fn create_with(rig: &mut Rig, name: &'static str, num_partitions: i32) -> i16 {
-    let configs = [("segment.bytes", "1048576"), ("flush.messages", "1")];
+    create_configured(rig, name, num_partitions, &[("segment.bytes", "1048576"), ("flush.messages", "1")])
+}
+
+fn create_configured(
+    rig: &mut Rig,
+    name: &'static str,
+    num_partitions: i32,
+    configs: &[(&'static str, &'static str)],
+) -> i16 {
     let topic = CreatableTopic {
         name: name.into(),
         num_partitions,
         replication_factor: 1,
         configs: configs
-            .map(|(name, value)| CreatableTopicConfig { name: name.into(), value: Some(value.into()) })
-            .into(),
+            .iter()
+            .map(|&(name, value)| CreatableTopicConfig { name: name.into(), value: Some(value.into()) })
+            .collect(),
         ..Default::default()
     };
     let response =
@@ -101,6 +110,14 @@ fn places(rig: &mut Rig) -> Vec<String> {
     dirs.collect()
 }
 
+/// The bytes of the segments of `t-0` in a log dir, whether of its log or of its future replica.
+fn log_bytes(rig: &Rig, dir: &str) -> u64 {
+    let list = |path: &Path| rig.disk().list(path).expect("it is there");
+    let logs = list(Path::new(dir)).into_iter().filter(|entry| entry.name.starts_with("t-0"));
+    let files = logs.flat_map(|log| list(&Path::new(dir).join(log.name)));
+    files.filter(|file| file.name.ends_with(".log")).map(|file| file.len).sum()
+}
+
 /// Starts to move `t-0`, runs `jobs_count` jobs, and holds the rest.
 fn begin_to_move(rig: &mut Rig, there: &str, jobs_count: u32) {
     rig.hold().jobs = true;
@@ -143,51 +160,62 @@ fn a_future_replica_counts_when_a_new_replica_chooses_its_log_dir() {
     assert!(has(&rig, "/d0", "v-0") && has(&rig, "/d1", "w-0"));
 }
 
+/// Asks to move `t-0`, of so many batches of 1 MB, and holds the move's jobs. Returns the destination.
+fn request_held_move(rig: &mut Rig, batches_count: usize) -> &'static str {
+    (0..batches_count).for_each(|_| rig.produce_sized("t", 0, 1_000_000));
+    let [_, there] = there_and_back(rig);
+    rig.hold().jobs = true;
+    let _ = rig.send(2, &to(there, "t"));
+    there
+}
+
+/// The time of a move on a saturated disk, while the log gets a batch of `size` every 100 ms.
+fn paced_move_ms(batches_count: usize, size: Option<usize>) -> u64 {
+    let mut rig = node(&[]);
+    create(&mut rig, "t");
+    let there = request_held_move(&mut rig, batches_count);
+    rig.hold().jobs = false;
+    let mut count = 0;
+    time_until(&mut rig, true, |rig| {
+        count += 1;
+        if count == 2 {
+            rig.run_jobs();
+        }
+        size.into_iter().for_each(|size| rig.produce_sized("t", 0, size));
+        count > 2 && places(rig) == [there]
+    })
+}
+
 #[test]
 fn a_move_waits_for_the_disk_budget_and_completes_beside_a_producer() {
-    let run = |is_written| {
-        let mut rig = node(&[]);
-        create(&mut rig, "t");
-        (0..10).for_each(|_| rig.produce_sized("t", 0, 1_000_000));
-        let [_, there] = there_and_back(&mut rig);
-        rig.hold().jobs = true;
-        let _ = rig.send(2, &to(there, "t"));
-        rig.hold().jobs = false;
-        let mut count = 0;
-        time_until(&mut rig, true, |rig| {
-            count += 1;
-            if count == 2 {
-                rig.run_jobs();
-            }
-            if is_written {
-                rig.produce_sized("t", 0, 900_000);
-            }
-            count > 2 && places(rig) == [there]
-        })
-    };
-    let times_ms = [false, true].map(run);
+    let times_ms = [None, Some(900_000)].map(|size| paced_move_ms(10, size));
     assert!(times_ms.iter().all(|ms| (1_000..=1_500).contains(ms)), "{times_ms:?}");
 }
 
 #[test]
 fn a_move_of_a_slowly_growing_log_keeps_its_steps_short_on_a_saturated_disk() {
-    let mut rig = node(&[]);
-    create(&mut rig, "t");
-    (0..24).for_each(|_| rig.produce_sized("t", 0, 1_000_000));
-    let [_, there] = there_and_back(&mut rig);
-    rig.hold().jobs = true;
-    let _ = rig.send(2, &to(there, "t"));
-    rig.hold().jobs = false;
-    let mut count = 0;
-    let ms = time_until(&mut rig, true, |rig| {
-        count += 1;
-        if count == 2 {
-            rig.run_jobs();
-        }
-        rig.produce_sized("t", 0, 70_000);
-        count > 2 && places(rig) == [there]
-    });
+    let ms = paced_move_ms(24, Some(70_000));
     assert!(ms >= 5_000, "{ms} ms");
+}
+
+#[test]
+fn a_paced_move_catches_up_with_a_log_that_grows_by_more_than_a_short_step() {
+    let mut rig = node(&[]);
+    create_configured(&mut rig, "t", 1, &[]);
+    let [here, _] = there_and_back(&mut rig);
+    let there = request_held_move(&mut rig, 16);
+    let mut count = 0;
+    time_until(&mut rig, true, |rig| {
+        count += 1;
+        // The producer starts during the wait after the first step.
+        if count > 10 {
+            (0..2).for_each(|_| rig.produce_sized("t", 0, 700_000));
+        }
+        (0..rig.running().held_jobs()).for_each(|_| rig.run_job(0));
+        log_bytes(rig, here) < log_bytes(rig, there) + 2_000_000
+    });
+    rig.run_jobs();
+    time_until(&mut rig, true, |rig| places(rig) == [there]);
 }
 
 #[test]

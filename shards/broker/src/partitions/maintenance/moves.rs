@@ -25,7 +25,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use protocol::{ErrorCode, Map, Mono, Offset};
-use storage::jobs::future::FutureReplica;
+use storage::jobs::future::{FutureReplica, STEP_BYTES};
 use storage::log::moving::Part;
 
 use crate::messages::ids::{PartitionKey, Requester};
@@ -360,7 +360,7 @@ impl Moves {
         let cost = copied.saturating_sub(free_bytes);
         let charge = |dir| node.charge_background(now, Some(dir), Background::Move, cost);
         let allowed_at = charge(from).max(charge(*dir));
-        replica.is_paced = allowed_at > now || (cost == 0 && replica.is_paced);
+        replica.is_paced = allowed_at > now || (cost == 0 && replica.is_paced && one.free_bytes < STEP_BYTES);
         if must_hold {
             one.stage = Stage::Held;
         } else if replica.is_stuck() || (is_near && is_busy) {
