@@ -167,9 +167,11 @@ impl Files {
     }
 
     /// Whether `sendfile` would find all of a range in memory.
-    pub fn is_cached(&mut self, file: &FileRef, position: u64, len: u32) -> bool {
-        let fd = file.get_if_open().and_then(storage::File::raw_fd);
-        fd.is_some_and(|fd| self.reads.is_sendable(fd, position, len as usize))
+    pub fn is_cached(&mut self, file: &FileRef, position: u64, len: u32, is_recent: bool) -> bool {
+        file.get_if_open().and_then(storage::File::raw_fd).is_some_and(|fd| match is_recent {
+            true => !disk::is_evicted(file, fd, position, len as usize),
+            false => self.reads.direct.is_sendable(fd, position, len as usize),
+        })
     }
 
     /// Queues a read that replaces a `sendfile`. [`Files::take_loaded`] returns the result.

@@ -101,8 +101,9 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.files.read(token, file, position, len, is_bulk);
             }
             Effect::CheckCache { token, ranges } => {
-                let cached =
-                    ranges.iter().map(|(file, position, len)| self.files.is_cached(file, *position, *len));
+                let cached = ranges
+                    .iter()
+                    .map(|(file, at, len, is_recent)| self.files.is_cached(file, *at, *len, *is_recent));
                 self.events.push(Event::CacheChecked { token, cached: cached.collect() });
             }
             Effect::Job { queue, dir, job } => self.jobs.run(queue, dir, job),

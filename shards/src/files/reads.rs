@@ -43,7 +43,7 @@ pub struct Read {
 pub struct Reads {
     /// Read buffers, which do not count against the request budget.
     buffers: Buffers,
-    direct: Direct,
+    pub(super) direct: Direct,
     /// The devices take turns at being first, since they share `LARGE_PER_TURN_MAX`.
     queues: Vec<Queue>,
     queued_count: usize,
@@ -278,11 +278,6 @@ impl Reads {
         task.permit.iter_mut().for_each(|permit| permit.is_sample = result.is_ok());
         self.ended(task.token, conn, result, events);
         self.queue_of(device).in_flight -= 1;
-    }
-
-    /// See [`Direct::is_sendable`].
-    pub fn is_sendable(&mut self, fd: i32, position: u64, len: usize) -> bool {
-        self.direct.is_sendable(fd, position, len)
     }
 
     /// Whether the next turn has reads to start or results to deliver.

@@ -396,16 +396,18 @@ fn a_failed_open_fails_every_effect_that_has_waited_for_it() {
 }
 
 #[test]
-fn range_counts_as_cached_only_if_the_next_two_mib_are_cached() {
+fn only_an_older_range_needs_cachestat_and_the_next_two_mib_to_count_as_cached() {
     let mut core = Core::new("cached", EXT4);
     let file = core.file("a/0");
     assert!(core.append(&file, 0, &[1; 8192]));
     let has_cachestat = sys::file::cached(core.files.descriptor(&file).unwrap(), 0, 1).is_ok();
-    assert_eq!(core.files.is_cached(&file, 100, 4096), has_cachestat);
+    assert_eq!(core.files.is_cached(&file, 100, 4096, false), has_cachestat);
     assert!(core.append(&file, 64 << 20, b"behind a hole"));
-    assert!(!core.files.is_cached(&file, 100, 4096));
+    assert!(!core.files.is_cached(&file, 100, 4096, false));
+    assert!(core.files.is_cached(&file, 100, 4096, true));
+    assert!(!core.files.is_cached(&file, 32 << 20, 4096, true));
     assert!(
-        !core.files.is_cached(&FileHandle::existing(file.path().to_owned()), 64 << 20, 1),
+        !core.files.is_cached(&FileHandle::existing(file.path().to_owned()), 64 << 20, 1, true),
         "the file is not open"
     );
 }

@@ -130,11 +130,11 @@ pub enum Effect {
         /// No acknowledgement waits for it, so it may wait for room in the disk's queue.
         is_bulk: bool,
     },
-    /// Finds out which ranges (file, position, length) `SendFile` could send without waiting; completes with
-    /// `CacheChecked`.
+    /// Finds out which ranges (file, position, length, whether it is recent) `SendFile` could send without
+    /// waiting; completes with `CacheChecked`.
     CheckCache {
         token: Token,
-        ranges: Vec<(FileRef, u64, u32)>,
+        ranges: Vec<(FileRef, u64, u32, bool)>,
     },
     /// Runs on a worker thread; completes with `Event::Job`.
     Job {

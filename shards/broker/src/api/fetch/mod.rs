@@ -215,12 +215,11 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
             }
             // Recent records may have been evicted, and a catch-up is paced only for its cold ranges.
             if fetch.is_catch_up && cx.node.identity.dirs.iter().any(|dir| dir.budget.load().wait_ms > 0) {
-                let granted = fetch.entries.iter_mut().filter(|entry| entry.granted > 0);
-                let results = granted.take(READS_MAX as usize).flat_map(|entry| &mut entry.result);
+                let results = fetch.entries.iter_mut().flat_map(|entry| &mut entry.result);
                 let plans = results.filter(|result| result.tail.is_none()).flat_map(|it| &mut it.plan);
-                plans.for_each(|plan| plan.is_checked |= std::mem::take(&mut plan.resident));
-            }
-            if fetch.entries.iter().any(FetchEntry::is_cold) {
+                plans.for_each(|plan| plan.is_checked |= plan.resident);
+                check_cache_or_read(cx, &mut fetch);
+            } else if fetch.entries.iter().any(FetchEntry::is_cold) {
                 check_cache_or_read(cx, &mut fetch);
             }
         }
@@ -432,7 +431,7 @@ fn charge(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 #[inline(never)]
 fn check_cache_or_read(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     let plans = fetch.checked_plans().take(READS_MAX as usize);
-    let ranges: Vec<_> = plans.map(|(plan, granted)| (plan.file.clone(), plan.position, granted)).collect();
+    let ranges = Vec::from_iter(plans.map(|(it, len)| (it.file.clone(), it.position, len, it.resident)));
     if ranges.is_empty() {
         return read_cold(cx, fetch);
     }
