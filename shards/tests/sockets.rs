@@ -366,6 +366,9 @@ fn controller_connections_go_to_the_quorum_and_clients_wait_until_the_node_is_re
         [true, false, true].into_iter().for_each(&mut set_listening);
         let mut client = node.connect();
         client.send(b'E', b"early");
+        // Another broker's registration starts a lookup, which must not reset the queued connection.
+        let limits = ConnectionLimits { peers: vec!["localhost".into()], ..Default::default() };
+        node.running.configure(Configured { limits, listeners: None });
         assert!(client.receives_nothing_for(Duration::from_millis(100)), "not ready");
         assert_eq!(controller.call(b'Y', b""), b"ready");
         assert_eq!(client.reply().expect("served now"), b"early");

@@ -155,7 +155,7 @@ impl Acceptor {
         let mut ready = Vec::new();
         let mut paused_until = Mono(0);
         let mut logged_at: Option<Mono> = None;
-        let (mut is_any_full, mut is_ready) = (false, false);
+        let (mut is_any_full, mut is_ready, mut is_listening) = (false, false, false);
         let mut names = Names::new(names::look_up, Arc::clone(&self.controls.bell));
         let mut newest: Option<Configured> = None;
         self.on_listeners_changed();
@@ -195,7 +195,8 @@ impl Acceptor {
                 self.evict_surplus();
             }
             let may_accept = is_ready || !(are_stores_busy || names.is_busy());
-            let is_listening = may_accept && self.controls.is_listening.load(Ordering::Acquire);
+            // A later lookup must not reset the connections that are queued.
+            is_listening = (may_accept || is_listening) && self.controls.is_listening.load(Ordering::Acquire);
             if let Err(error) = self.listeners.set_listening(is_listening) {
                 return (self.notify)(CoreId(0), Notice::Fatal(error.to_string().into()));
             }
