@@ -84,6 +84,10 @@ impl Space {
         for broker in &mut cluster.brokers {
             for (index, dir) in broker.dirs.iter_mut().enumerate() {
                 dir.volume = volume_of(snapshot, broker.id, index);
+                // The check of a saved plan also counts the least free space that a volume's log dirs report.
+                if let Some(fullest) = dir.volume {
+                    dir.usable_bytes = snapshot.dirs(broker.id)[fullest].usable_bytes;
+                }
                 let Some(known) = self.dirs.get(&(broker.id, dir.path.clone())) else { continue };
                 let lowest = known.other_bytes.iter().min().filter(|_| self.samples_count >= needed_count);
                 dir.other_bytes = lowest.copied().unwrap_or(0);

@@ -225,6 +225,25 @@ fn a_saved_plan_is_checked_against_the_free_space_of_a_shared_volume() {
 }
 
 #[test]
+fn a_plan_that_fills_a_shared_volume_passes_its_own_check() {
+    let mut moves_counts = Vec::new();
+    for mib in [350, 351] {
+        let mut fake = Fake::new(2);
+        fake.image.brokers.retain(|id, _| *id <= 2);
+        fake.create("a.b", [vec![1]]);
+        (fake.partition_bytes, fake.full_brokers, fake.more_dirs) =
+            (mib * MIB, [2].into(), vec![450 * MIB, 451 * MIB]);
+        fake.tick();
+        let snapshot = Snapshot::read(&mut fake).unwrap();
+        let driver = driver("one", Task::Decommission(vec![1]));
+        let plan = driver.plan_first_stage(&snapshot, &Denials::default());
+        let saved = SavedPlan::new("id".into(), &snapshot, &plan, 80).unwrap();
+        moves_counts.push(saved.check(&snapshot, 80).ok().map(|moves| moves.len()));
+    }
+    assert_eq!(moves_counts, [Some(1), Some(0)]);
+}
+
+#[test]
 fn a_balance_that_fits_only_if_alike_log_dirs_are_separate_disks_is_partial() {
     // Broker 2 is due two replicas. Of 200 MiB one fits into each log dir, and of 400 MiB none does.
     let decommission = Task::Decommission(vec![1]);
