@@ -4,7 +4,8 @@
 //! Also finds the aborted transactions of segments whose indexes are rebuilt. As in Kafka, each is replayed
 //! from the newest snapshot before it, which knows the markers in earlier holes.
 //!
-//! A corrupt batch that could affect a transaction becomes a hole, whose repair corrects the producer state.
+//! A corrupt batch becomes a hole if it is flagged as transactional, or if a transaction is open. Its repair
+//! corrects the producer state.
 //!
 //! Deletes snapshots that are beyond the log end, below the log start, corrupt, or not at a segment's base
 //! offset (except the newest, which a clean shutdown leaves at the log end). If all records were deleted, the
