@@ -198,6 +198,13 @@ fn a_move_of_a_slowly_growing_log_keeps_its_steps_short_on_a_saturated_disk() {
     assert!(ms >= 5_000, "{ms} ms");
 }
 
+/// The credit for 6 MB/s pays for a long step in each second, and for no second one.
+#[test]
+fn a_paced_move_takes_only_the_long_steps_that_its_credit_covers() {
+    let ms = paced_move_ms(48, Some(600_000));
+    assert!(ms >= 6_000, "{ms} ms");
+}
+
 #[test]
 fn a_paced_move_catches_up_with_a_log_that_grows_by_more_than_a_short_step() {
     let mut rig = node(&[]);

@@ -76,6 +76,8 @@ struct Move {
     log_bytes: Option<u64>,
     /// What may still be copied without the disks' budgets.
     free_bytes: u64,
+    /// The last step that drew from the budgets had to wait.
+    is_paced: bool,
     has_warned: bool,
     /// The destination log dir, once it is checkpointed and reported to the controller but the log has not
     /// moved there yet.
@@ -360,7 +362,8 @@ impl Moves {
         let cost = copied.saturating_sub(free_bytes);
         let charge = |dir| node.charge_background(now, Some(dir), Background::Move, cost);
         let allowed_at = charge(from).max(charge(*dir));
-        replica.is_paced = allowed_at > now || (cost == 0 && replica.is_paced && one.free_bytes < STEP_BYTES);
+        one.is_paced = allowed_at > now || (cost == 0 && one.is_paced);
+        replica.is_paced = one.is_paced && one.free_bytes < STEP_BYTES;
         if must_hold {
             one.stage = Stage::Held;
         } else if replica.is_stuck() || (is_near && is_busy) {
@@ -453,6 +456,7 @@ impl Move {
             end: None,
             log_bytes: None,
             free_bytes: 0,
+            is_paced: false,
             has_warned: false,
             reported: None,
             backoff_ms: 0,
