@@ -124,7 +124,7 @@ impl Cluster {
             FaultKind::Late(key) => self.wires.obstacles.push((until, Obstacle::Late(number, key))),
             FaultKind::Reset => {
                 for conn in self.some_connections(number) {
-                    self.net.disconnect(&mut self.queue, conn);
+                    self.reset(conn);
                 }
             }
             FaultKind::Jump(by_ms) => {

@@ -3,7 +3,7 @@
 
 use protocol::{ApiKey, Rng};
 
-use crate::clients::LOOSE;
+use crate::clients::{KEPT, LOOSE};
 use crate::plan::{BROKER_PORT, Fault, FaultKind, Plan, Reach, Target, Work, pick};
 
 impl Plan {
@@ -18,6 +18,7 @@ impl Plan {
             6 => controller_is_isolated(rng),
             7 => self.duplicate_a_broker(rng),
             8 | 9 => return self.add_moves(rng),
+            10 => a_proposal_is_retried(rng, &self.brokers),
             _ => return,
         };
         let length_ms = opening.iter().map(|fault| fault.at_ms + fault.for_ms).max().unwrap_or(0) + 1_000;
@@ -50,6 +51,24 @@ fn responses_come_late(rng: &mut Rng, brokers: &[i32]) -> Vec<Fault> {
     let for_ms = again_ms + 200 + rng.below(1_000);
     let late = Fault { at_ms: 0, for_ms, target: Target::All, kind: FaultKind::Late(ApiKey::AlterPartition) };
     vec![late, restart(rng, 200, target), restart(rng, again_ms, target)]
+}
+
+/// A follower leaves an ISR, rejoins and falls behind again. Its leader gets neither the AlterPartition
+/// response nor the metadata, so it first learns of the committed change from the rejection of its retry.
+fn a_proposal_is_retried(rng: &mut Rng, brokers: &[i32]) -> Vec<Fault> {
+    let fault = |at_ms, for_ms, kind| Fault { at_ms, for_ms, target: Target::LeaderOf(KEPT), kind };
+    let others = 1 << pick(rng, brokers);
+    let reach = Reach { others, blocks_inbound: true, blocks_outbound: true, port: Some(BROKER_PORT) };
+    let late_ms = 1_000 + rng.below(1_000);
+    let mut faults = vec![
+        fault(0, 5_000, FaultKind::Partition(reach)),
+        fault(5_000, late_ms, FaultKind::Late(ApiKey::AlterPartition)),
+        fault(5_000, late_ms + 1_500, FaultKind::Late(ApiKey::Fetch)),
+        fault(4_900 + late_ms, 1_500, FaultKind::Partition(reach)),
+    ];
+    // Each breaks half of the connections.
+    faults.extend([fault(4_900 + late_ms, 0, FaultKind::Reset); 4]);
+    faults
 }
 
 /// The controller stays isolated long after its successor is elected.

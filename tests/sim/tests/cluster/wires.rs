@@ -155,6 +155,14 @@ impl Cluster {
         }
     }
 
+    /// Breaks a connection. Responses that await their retransmission are lost.
+    pub fn reset(&mut self, conn: usize) {
+        self.net.disconnect(&mut self.queue, conn);
+        if let Some(held) = self.wires.held.get_mut(&(conn, Way::Down)) {
+            held.push_front(SimEvent::Gone(conn));
+        }
+    }
+
     pub fn resend(&mut self, conn: usize, way: Way) {
         for thing in self.wires.held.remove(&(conn, way)).into_iter().flatten() {
             self.carry(conn, way, thing);
