@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use protocol::Offset;
+
 use super::Partitions;
 use super::lifecycle::{Entry, ReplicaState};
 use super::maintenance::moves::FutureSize;
@@ -10,7 +12,7 @@ use crate::messages::ids::PartitionKey;
 use crate::messages::partition::LogSize;
 
 impl Partitions {
-    /// The sizes of the given partitions, or of all open ones. Listing 10,000 takes a third of a millisecond.
+    /// The sizes of the given partitions, or of all. Listing 10,000 takes a third of a millisecond.
     #[must_use]
     pub fn sizes(&self, wanted: Option<&[PartitionKey]>) -> Vec<LogSize> {
         let mut sizes: Vec<LogSize> = match wanted {
@@ -19,7 +21,7 @@ impl Partitions {
                     |key: &PartitionKey| of_entry(self.entries.get(key)?).or_else(|| self.emptied_size(*key));
                 keys.iter().filter_map(size_of).collect()
             }
-            None => self.entries.values().filter_map(of_entry).chain(self.unavailable_logs()).collect(),
+            None => self.entries.iter().filter_map(listed).chain(self.unavailable_logs()).collect(),
         };
         let is_wanted = |key: &PartitionKey| wanted.is_none_or(|wanted| wanted.contains(key));
         for (key, future) in self.moves.future_sizes().filter(|(key, _)| is_wanted(key)) {
@@ -31,6 +33,29 @@ impl Partitions {
             }
         }
         sizes
+    }
+}
+
+/// An operator who empties a log dir must also find the logs that are being created or truncated.
+fn listed((key, entry): (&PartitionKey, &Entry)) -> Option<LogSize> {
+    match &entry.state {
+        ReplicaState::Opening if entry.is_new() => Some(of_empty(*key, entry, entry.counted_dir?)),
+        ReplicaState::Truncating(partition) => Some(of(partition)),
+        _ => of_entry(entry),
+    }
+}
+
+pub(super) fn of_empty(key: PartitionKey, entry: &Entry, dir: u16) -> LogSize {
+    LogSize {
+        topic: Arc::clone(&entry.topic),
+        partition: key.partition,
+        dir,
+        size_bytes: 0,
+        lag: 0,
+        is_future: false,
+        end: Offset::ZERO,
+        first_hole: None,
+        unavailable: None,
     }
 }
 

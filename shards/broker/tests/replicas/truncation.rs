@@ -4,6 +4,7 @@ use metadata::records::Record;
 use protocol::client::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
+use protocol::client::describe_log_dirs::DescribeLogDirsRequest;
 use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::faults::Kind;
@@ -121,6 +122,23 @@ fn truncation_completes_despite_concurrent_events() {
         assert_eq!(row(&mut pair.two, &fetch(0)).error_code, 6, "no fetch is served meanwhile");
         happen(&mut pair);
     }
+}
+
+/// An operator who empties a log dir must find every replica in it.
+#[test]
+fn describe_log_dirs_lists_logs_while_they_are_truncated_or_created() {
+    let mut pair = diverge(Pair::new(&[]));
+    pair.two.hold().jobs = true;
+    pair.apply(&[
+        Record::Topic { name: "u".into(), id: uuid(2) },
+        partition_in(0, 2, 0, &[1, 2], &[1, 2], 1),
+    ]);
+    pair.pass(100);
+    let sent = pair.two.send(4, &DescribeLogDirsRequest { topics: None, ..Default::default() });
+    pair.two.run_jobs();
+    let topics = pair.two.take_response(sent).expect("it responds").results.remove(0).topics;
+    let listed = topics.iter().map(|topic| (&*topic.name, topic.partitions[0].partition_size > 0));
+    assert_eq!(Vec::from_iter(listed), [("t", true), ("u", false)]);
 }
 
 #[test]

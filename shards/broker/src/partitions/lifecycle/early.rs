@@ -48,8 +48,7 @@ impl Partitions {
         // An existing log may need recovery, which can take minutes while the request holds memory. Nor do
         // requests wait after the creation has failed for lack of space.
         let is_made = |entry: &Entry| {
-            let is_new = entry.found.is_none() && entry.tries_count == 0;
-            is_new && matches!(entry.state, ReplicaState::Waiting | ReplicaState::Opening)
+            entry.is_new() && matches!(entry.state, ReplicaState::Waiting | ReplicaState::Opening)
         };
         let is_opening =
             self.lifecycle.queue.stage < Stage::Closing && self.entries.get(&key).is_some_and(is_made);

@@ -14,8 +14,6 @@
 //! - `LOST` does not show that another replica was emptied: one whose disk hangs or is full is `LOST` too.
 //!   Its broker has to report an empty log (`replicas/log_sizes.rs`).
 
-use std::sync::Arc;
-
 use metadata::topics::{self, directory};
 use protocol::{BrokerId, Map, Now, Offset};
 
@@ -25,8 +23,8 @@ use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::messages::partition::LogSize;
 use crate::node::{LogDir, Node, TopicEntry};
-use crate::partitions::Partitions;
 use crate::partitions::replication::unwritable::report_lost;
+use crate::partitions::{Partitions, sizes};
 
 /// Emptied replicas that the metadata does not show as `LOST` yet. They block log creation at startup.
 #[derive(Default)]
@@ -93,18 +91,7 @@ impl Partitions {
             return None;
         }
         let dir = self.identity.dirs.iter().position(|dir| !dir.is_lost())? as u16;
-        let (topic, partition) = (Arc::clone(&entry.topic), key.partition);
-        Some(LogSize {
-            topic,
-            partition,
-            dir,
-            size_bytes: 0,
-            lag: 0,
-            is_future: false,
-            end: Offset::ZERO,
-            first_hole: None,
-            unavailable: None,
-        })
+        Some(sizes::of_empty(key, entry, dir))
     }
 
     /// Finds the unreported replicas in the first metadata image. Every shard sees the same images, so all

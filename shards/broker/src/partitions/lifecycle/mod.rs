@@ -75,7 +75,7 @@ pub struct Entry {
     /// The directory with this partition's name that was found at startup.
     pub found: Option<FoundDir>,
     /// The log dir in which the broker's `ReplicaCounts` has this replica.
-    counted_dir: Option<u16>,
+    pub counted_dir: Option<u16>,
     /// The quick open has failed, so the log needs a closer check.
     pub is_suspect: bool,
     /// Its log was gone at the start, and the controller may still elect it (`emptied`).
@@ -101,6 +101,11 @@ pub enum ReplicaState {
 }
 
 impl Entry {
+    /// Whether a log that is not open yet has no directory, and no attempt to create one has failed.
+    pub(super) fn is_new(&self) -> bool {
+        self.found.is_none() && self.tries_count == 0
+    }
+
     /// The partition, if it serves requests. No operation may start on a log that is closing.
     pub fn open(&mut self) -> Option<&mut Partition> {
         match &mut self.state {

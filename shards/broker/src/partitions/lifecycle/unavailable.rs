@@ -25,9 +25,9 @@ use crate::messages::log::Level;
 use crate::messages::partition::LogSize;
 use crate::messages::timer::Timer;
 use crate::node::Node;
-use crate::partitions::Partitions;
 use crate::partitions::partition::Role;
 use crate::partitions::replication::unwritable::report_lost;
+use crate::partitions::{Partitions, sizes};
 
 /// The back-off for a log that cannot be opened until an operator acts.
 const RETRY_MS: i64 = 5_000;
@@ -217,17 +217,8 @@ impl Partitions {
     /// The unavailable replicas, for DescribeLogDirs.
     pub(in crate::partitions) fn unavailable_logs(&self) -> impl Iterator<Item = LogSize> {
         self.lifecycle.unavailable.iter().filter_map(|(key, (dir, cause))| {
-            Some(LogSize {
-                topic: Arc::clone(&self.entries.get(key)?.topic),
-                partition: key.partition,
-                dir: *dir,
-                size_bytes: 0,
-                lag: 0,
-                is_future: false,
-                end: Offset::NONE,
-                first_hole: None,
-                unavailable: Some(Arc::clone(cause)),
-            })
+            let empty = sizes::of_empty(*key, self.entries.get(key)?, *dir);
+            Some(LogSize { end: Offset::NONE, unavailable: Some(Arc::clone(cause)), ..empty })
         })
     }
 
