@@ -25,7 +25,8 @@ impl Partitions {
         };
         let is_wanted = |key: &PartitionKey| wanted.is_none_or(|wanted| wanted.contains(key));
         for (key, future) in self.moves.future_sizes().filter(|(key, _)| is_wanted(key)) {
-            if let Some(ReplicaState::Open(partition)) = self.entries.get(&key).map(|entry| &entry.state) {
+            let state = self.entries.get(&key).map(|entry| &entry.state);
+            if let Some(ReplicaState::Open(partition) | ReplicaState::Truncating(partition)) = state {
                 let log = &partition.log;
                 let lag = log.end().0 - future.end.unwrap_or(log.local_start()).0;
                 let FutureSize { dir, size_bytes, .. } = future;
@@ -40,7 +41,8 @@ impl Partitions {
 fn listed((key, entry): (&PartitionKey, &Entry)) -> Option<LogSize> {
     match &entry.state {
         ReplicaState::Opening if entry.is_new() => Some(of_empty(*key, entry, entry.counted_dir?)),
-        ReplicaState::Truncating(partition) => Some(of(partition)),
+        // A replica that was removed meanwhile is no longer counted.
+        ReplicaState::Truncating(partition) => entry.counted_dir.map(|_| of(partition)),
         _ => of_entry(entry),
     }
 }

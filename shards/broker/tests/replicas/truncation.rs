@@ -124,21 +124,34 @@ fn truncation_completes_despite_concurrent_events() {
     }
 }
 
+/// Each replica that DescribeLogDirs lists while jobs are held. A `+` marks a future replica.
+fn listed_before_jobs(rig: &mut Rig) -> Vec<String> {
+    let sent = rig.send(4, &DescribeLogDirsRequest { topics: None, ..Default::default() });
+    rig.run_jobs();
+    let dirs = rig.take_response(sent).expect("it responds").results;
+    let rows = dirs.iter().flat_map(|dir| &dir.topics).flat_map(|topic| {
+        topic
+            .partitions
+            .iter()
+            .map(|row| format!("{}{}", topic.name, if row.is_future_key { "+" } else { "" }))
+    });
+    rows.collect()
+}
+
 /// An operator who empties a log dir must find every replica in it.
 #[test]
 fn describe_log_dirs_lists_logs_while_they_are_truncated_or_created() {
-    let mut pair = diverge(Pair::new(&[]));
-    pair.two.hold().jobs = true;
-    pair.apply(&[
-        Record::Topic { name: "u".into(), id: uuid(2) },
-        partition_in(0, 2, 0, &[1, 2], &[1, 2], 1),
-    ]);
-    pair.pass(100);
-    let sent = pair.two.send(4, &DescribeLogDirsRequest { topics: None, ..Default::default() });
-    pair.two.run_jobs();
-    let topics = pair.two.take_response(sent).expect("it responds").results.remove(0).topics;
-    let listed = topics.iter().map(|topic| (&*topic.name, topic.partitions[0].partition_size > 0));
-    assert_eq!(Vec::from_iter(listed), [("t", true), ("u", false)]);
+    for (is_deleted, expected) in [(false, &["t", "u"][..]), (true, &["u"])] {
+        let mut pair = diverge(Pair::new(&[]));
+        pair.two.hold().jobs = true;
+        let topic = Record::Topic { name: "u".into(), id: uuid(2) };
+        pair.apply(&[topic, partition_in(0, 2, 0, &[1, 2], &[1, 2], 1)]);
+        pair.pass(100);
+        if is_deleted {
+            pair.apply(&[Record::RemoveTopic { id: uuid(1) }]);
+        }
+        assert_eq!(listed_before_jobs(&mut pair.two), expected);
+    }
 }
 
 #[test]
@@ -157,8 +170,8 @@ fn a_truncation_does_not_wait_for_one_in_another_log_dir() {
     assert_eq!(pair.two.running().held_jobs(), 2);
 }
 
-#[test]
-fn a_log_is_truncated_while_it_moves_to_another_log_dir() {
+/// A diverged follower that has been asked to move its log, with its jobs held.
+fn diverged_and_moving() -> Pair {
     let mut pair = diverge(Pair::of([Shape::with(&[]), Shape { dirs: vec![0, 1], ..Shape::with(&[]) }], 1));
     // At this metadata version a move needs no acknowledgement from the controller.
     pair.two.apply(&[feature("metadata.version", 14)]);
@@ -169,10 +182,29 @@ fn a_log_is_truncated_while_it_moves_to_another_log_dir() {
         2,
         &AlterReplicaLogDirsRequest { dirs: vec![AlterReplicaLogDir { path, topics }], ..Default::default() },
     );
+    pair
+}
+
+#[test]
+fn a_log_is_truncated_while_it_moves_to_another_log_dir() {
+    let mut pair = diverged_and_moving();
     pair.pass(100);
     pair.two.run_jobs();
     pair.two.shape.dirs.reverse();
     pair.agree_on("0@5 1@7");
+}
+
+#[test]
+fn describe_log_dirs_lists_the_future_replica_of_a_log_that_is_truncated() {
+    for jobs_count in 0..5 {
+        let mut pair = diverged_and_moving();
+        pair.two.run_job(0);
+        for _ in 0..jobs_count {
+            pair.pass(100);
+            pair.two.run_job(0);
+        }
+        assert_eq!(listed_before_jobs(&mut pair.two), ["t", "t+"], "after {jobs_count} jobs");
+    }
 }
 
 #[test]
