@@ -101,9 +101,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.files.read(token, file, position, len, is_bulk);
             }
             Effect::CheckCache { token, ranges } => {
-                let cached = ranges
-                    .iter()
-                    .map(|(file, at, len, is_recent)| self.files.is_cached(file, *at, *len, *is_recent));
+                let cached =
+                    ranges.iter().map(|it| self.files.is_cached(&it.file, it.position, it.len, it.is_recent));
                 self.events.push(Event::CacheChecked { token, cached: cached.collect() });
             }
             Effect::Job { queue, dir, job } => self.jobs.run(queue, dir, job),

@@ -130,11 +130,10 @@ pub enum Effect {
         /// No acknowledgement waits for it, so it may wait for room in the disk's queue.
         is_bulk: bool,
     },
-    /// Finds out which ranges (file, position, length, whether it is recent) `SendFile` could send without
-    /// waiting; completes with `CacheChecked`.
+    /// Finds out which ranges `SendFile` could send without waiting; completes with `CacheChecked`.
     CheckCache {
         token: Token,
-        ranges: Vec<(FileRef, u64, u32, bool)>,
+        ranges: Vec<CheckedRange>,
     },
     /// Runs on a worker thread; completes with `Event::Job`.
     Job {
@@ -211,6 +210,14 @@ use super::usage::{Handover, Usage};
 /// Connections per second allowed from an IP address; `None` is the default for all other addresses
 /// (KIP-612).
 pub type AddressRate = (Option<String>, f64);
+
+pub struct CheckedRange {
+    pub file: FileRef,
+    pub position: u64,
+    pub len: u32,
+    /// It was appended recently, so it counts as cached unless it is known to be evicted.
+    pub is_recent: bool,
+}
 
 /// The effects of one pass of a turn, and the bytes of its responses.
 #[derive(Default)]

@@ -39,7 +39,7 @@ use crate::api::fetch::session::{Opening, SessionCache};
 use crate::api::fetch::wait::{CorruptionState, FetchEntry, FetchWait, Stage};
 use crate::api::waiting::{Wait, Waiting};
 use crate::messages::client::Client;
-use crate::messages::effect::{Effect, Effects};
+use crate::messages::effect::{CheckedRange, Effect, Effects};
 use crate::messages::fetch_session::{FetchSession, SessionTransfer};
 use crate::messages::ids::{CoreId, Issuer, PartitionKey, RequestRef, Requester};
 use crate::messages::mesh::Mesh;
@@ -431,7 +431,12 @@ fn charge(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 #[inline(never)]
 fn check_cache_or_read(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     let plans = fetch.checked_plans().take(READS_MAX as usize);
-    let ranges = Vec::from_iter(plans.map(|(it, len)| (it.file.clone(), it.position, len, it.resident)));
+    let ranges = Vec::from_iter(plans.map(|(plan, len)| CheckedRange {
+        file: plan.file.clone(),
+        position: plan.position,
+        len,
+        is_recent: plan.resident,
+    }));
     if ranges.is_empty() {
         return read_cold(cx, fetch);
     }
