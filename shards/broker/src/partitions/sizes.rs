@@ -37,12 +37,13 @@ impl Partitions {
     }
 }
 
-/// An operator who empties a log dir must also find the logs that are being created or truncated.
+/// An operator who empties a log dir must also find the logs that are being created or truncated. After
+/// a failed attempt they are omitted, because the balancer takes a listed replica for one that can catch up.
 fn listed((key, entry): (&PartitionKey, &Entry)) -> Option<LogSize> {
     match &entry.state {
         ReplicaState::Opening if entry.is_new() => Some(of_empty(*key, entry, entry.counted_dir?)),
         // A replica that was removed meanwhile is no longer counted.
-        ReplicaState::Truncating(partition) => entry.counted_dir.map(|_| of(partition)),
+        ReplicaState::Truncating(it) if entry.tries_count == 0 => entry.counted_dir.map(|_| of(it)),
         _ => of_entry(entry),
     }
 }

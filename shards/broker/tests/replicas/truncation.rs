@@ -154,6 +154,37 @@ fn describe_log_dirs_lists_logs_while_they_are_truncated_or_created() {
     }
 }
 
+/// The balancer takes a lagging replica that is listed for one that can catch up.
+#[test]
+fn describe_log_dirs_omits_a_log_while_its_truncation_keeps_failing() {
+    let mut pair = diverge(Pair::new(&[]));
+    pair.two.fail_always(Kind::NewFile, "t-0");
+    pair.pass(500);
+    assert!(listed_before_jobs(&mut pair.two).is_empty());
+    pair.two.heal();
+    pair.agree_on("0@5 1@7");
+    assert_eq!(listed_before_jobs(&mut pair.two), ["t"]);
+}
+
+#[test]
+fn describe_log_dirs_lists_a_replica_that_was_assigned_back_during_an_earlier_truncation() {
+    let mut pair = diverge(Pair::new(&[]));
+    pair.two.hold().jobs = true;
+    pair.pass(100);
+    pair.apply(&[partition_in(8, 1, 0, &[1], &[1], 1)]);
+    pair.apply(&[partition_in(9, 1, 0, &[1, 2], &[1], 1)]);
+    pair.two.run_jobs();
+    pair.agree_on("0@5 1@7");
+
+    pair.elect(2, 10);
+    write(&mut pair.two, "x");
+    pair.elect(1, 11);
+    pair.two.hold().jobs = true;
+    pair.pass(100);
+    assert_eq!(row(&mut pair.two, &fetch(0)).error_code, 6, "it is being truncated");
+    assert_eq!(listed_before_jobs(&mut pair.two), ["t"]);
+}
+
 #[test]
 fn a_truncation_does_not_wait_for_one_in_another_log_dir() {
     let mut pair = Pair::of([Shape::with(&[]), Shape { shards: 1, dirs: vec![0, 1], ..Shape::with(&[]) }], 2);

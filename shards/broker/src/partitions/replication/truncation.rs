@@ -289,11 +289,13 @@ impl Partitions {
         partition.schedule = ScheduleState::default();
         partition.cleaner.on_holes_changed();
         partition.log.roll(now);
-        let role = partition.role;
+        let (role, dir) = (partition.role, partition.dir);
         entry.state = ReplicaState::Open(partition);
         if !is_wanted(node, key) {
             return self.leave(node, key, effects);
         }
+        // The replica may have been removed and assigned back meanwhile.
+        self.count_in(key, Some(dir));
         self.apply_role(now, node, key, effects);
         if !self.are_closing() && self.get(key).is_some_and(|partition| partition.role == role) {
             // The next fetch runs into any error in these batches again.
