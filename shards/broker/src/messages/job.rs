@@ -96,6 +96,8 @@ pub enum JobResult {
     DirsRenamed(Vec<(Token, IoResult<()>)>),
     /// A partition directory that the metadata does not know was renamed as stray.
     SetAside(IoResult<()>),
+    /// The future replica of a partition that was removed before its log had opened was renamed for deletion.
+    FutureRenamed(IoResult<PathBuf>),
     /// The free space of a log dir's filesystem.
     FreeSpace(u16, IoResult<DiskSpace>),
     /// A test write to a log dir.

@@ -115,6 +115,14 @@ impl FoundPartitions {
         self.futures.get(&(topic, partition.0))
     }
 
+    /// A future replica that is not the only copy, since the partition has its own directory too.
+    #[must_use]
+    pub fn spare_future_of(&self, name: &str, key: PartitionKey) -> Option<&(u16, String)> {
+        let future = self.future_of(key.topic, key.partition)?;
+        let own = self.dir_of(name, key.partition, key.topic)?;
+        (own.may_be_of(key.topic) && !own.is_blank).then_some(future)
+    }
+
     /// All future replicas, in no particular order.
     pub fn futures(&self) -> impl Iterator<Item = (Uuid, PartitionIndex, &(u16, String))> {
         self.futures.iter().map(|((topic, partition), copy)| (*topic, PartitionIndex(*partition), copy))

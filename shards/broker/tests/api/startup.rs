@@ -1,11 +1,14 @@
 //! Startup on the logs of an earlier run.
 
 use metadata::records::Record;
+use metadata::topics::PartitionChange;
+use protocol::PartitionIndex;
 use sim::faults::Kind;
 use sim::rig::Rig;
-use sim::rig::records::uuid;
+use sim::rig::records::{partition, uuid};
 use storage::Disk;
-use storage::jobs::dir::write_partition_metadata;
+use storage::jobs::dir::{rename_partition, write_partition_metadata};
+use storage::names::{DirKind, DirName};
 
 use crate::maintenance::{code, produce, produce_number};
 
@@ -64,6 +67,63 @@ fn a_topic_that_is_deleted_before_its_logs_are_opened_leaves_its_name_free() {
     assert!(rig.lines("partition is not assigned to this broker") > 1);
     rig.topic("t", 2, 40);
     (0..40).for_each(|partition| rig.produce("t", partition, 1_700_000_000_000));
+}
+
+/// Some logs are being opened, and the others are queued.
+#[test]
+fn a_topic_that_is_deleted_before_its_logs_are_opened_leaves_no_future_replica() {
+    let mut rig = Rig::shards(&[]);
+    rig.topic("t", 1, 40);
+    (0..40).for_each(|partition| rig.produce("t", partition, 1_700_000_000_000));
+    rig.close();
+    rig.shape.dirs.push(1);
+    rig.restart();
+    rig.close();
+    for partition in 0..40 {
+        let name = DirName::marked("t", PartitionIndex(partition), 7, DirKind::Future);
+        let future = std::path::Path::new("/d1").join(name);
+        rig.disk().create_dir(&future).unwrap();
+        write_partition_metadata(rig.disk(), &future, uuid(1)).unwrap();
+        // Such a log gets a job of its own.
+        rig.disk().remove_file(&rig.path(&format!("t-{partition}/partition.metadata"))).unwrap();
+    }
+    rig.hold().jobs = true;
+    rig.restart();
+    rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
+    rig.hold().jobs = false;
+    rig.run_jobs();
+    rig.pass(61_000);
+    let left = Vec::from_iter(rig.names("/d1").into_iter().filter(|name| name.starts_with("t-")));
+    assert!(left.is_empty(), "{left:?}");
+}
+
+/// The moves had done the first of their renames, and there are more logs than are opened at once.
+#[test]
+fn a_topic_that_is_restored_gets_the_future_replicas_that_were_its_only_copies() {
+    let mut rig = Rig::shards(&[]);
+    let dir = rig.running().identity.dirs[0].id;
+    let mut topic = vec![Record::Topic { name: "t".into(), id: uuid(1) }];
+    for index in 0..40 {
+        let change = PartitionChange::of(uuid(1), PartitionIndex(index));
+        let named = PartitionChange { directories: Some(vec![dir]), ..change };
+        topic.extend([partition(1, index, &[1], &[1], 1), Record::PartitionChange(Box::new(named))]);
+    }
+    rig.apply(&topic);
+    (0..40).for_each(|partition| rig.produce("t", partition, 1_700_000_000_000));
+    rig.close();
+    let records = rig.read("t-39/00000000000000000000.log").expect("it was written");
+    for partition in 0..40 {
+        let name = DirName::marked("t", PartitionIndex(partition), 7, DirKind::Future);
+        rename_partition(rig.disk(), &rig.path(&format!("t-{partition}")), &name).unwrap();
+    }
+    rig.hold().jobs = true;
+    rig.restart();
+    rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
+    rig.hold().jobs = false;
+    rig.run_jobs();
+    rig.apply(&topic);
+    rig.pass(61_000);
+    assert_eq!(rig.read("t-39/00000000000000000000.log"), Some(records));
 }
 
 #[test]

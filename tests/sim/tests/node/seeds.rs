@@ -6,9 +6,9 @@ use sim::{seeds, world};
 const COUNT: u64 = 8;
 /// Further seeds that once found bugs: a gap after a failed deletion, metadata and partition data lost by a
 /// failed sync, a timestamp lookup that stopped at a hole, a move during shutdown, errors in the model, a
-/// rollback beside retention, and a power loss that a start on a full disk forgot. Their meaning changes with
-/// the simulator, but they are cheap to keep.
-const FOUND: [u64; 12] = [
+/// rollback beside retention, a power loss that a start on a full disk forgot, and a future replica that
+/// outlived its topic. Their meaning changes with the simulator, but they are cheap to keep.
+const FOUND: [u64; 14] = [
     232,
     360,
     729,
@@ -21,6 +21,8 @@ const FOUND: [u64; 12] = [
     241_318_778_181_713,
     88_001_269,
     280_302_082_670_427,
+    171_099_375_225_632,
+    171_099_375_225_929,
 ];
 
 #[test]

@@ -103,6 +103,6 @@ impl Partitions {
     }
 }
 
-fn delay_ms(node: &Node) -> i64 {
+pub(super) fn delay_ms(node: &Node) -> i64 {
     node.layers.settings.read("log.segment.delete.delay.ms")
 }

@@ -59,7 +59,7 @@ pub(super) struct Lifecycle {
     unreported: emptied::Unreported,
     other_replicas: emptied::OtherReplicas,
     unavailable: unavailable::Unavailable,
-    /// Stray directories that are being renamed.
+    /// Stray directories and future replicas without a move that are being renamed.
     strays_in_flight: u32,
 }
 
@@ -74,6 +74,8 @@ pub struct Entry {
     pub is_awaited: bool,
     /// The directory with this partition's name that was found at startup.
     pub found: Option<FoundDir>,
+    /// A future replica was found at startup, and its move is not resumed yet.
+    pub has_future: bool,
     /// The log dir in which the broker's `ReplicaCounts` has this replica.
     pub counted_dir: Option<u16>,
     /// The quick open has failed, so the log needs a closer check.
@@ -257,6 +259,7 @@ impl Partitions {
         }
         // Directories found at startup belong to the topics of the first image. Later partitions start empty.
         let found = &self.identity.found;
+        let has_future = is_awaited && found.future_of(key.topic, key.partition).is_some();
         let found = if is_awaited { found.dir_of(&topic, key.partition, key.topic) } else { None };
         let entry = Entry {
             topic,
@@ -264,6 +267,7 @@ impl Partitions {
             in_flight: 0,
             is_awaited,
             found,
+            has_future,
             counted_dir: found.map(|copy| copy.dir),
             is_suspect: false,
             is_emptied: false,
@@ -363,6 +367,7 @@ impl Partitions {
         self.lifecycle.other_replicas.forget(key);
         self.lifecycle.unavailable.remove(&key);
         self.count_in(key, None);
+        self.delete_found_future(node, key, effects);
         let Some(entry) = self.entries.get_mut(&key) else { return };
         let path = match &mut entry.state {
             ReplicaState::Open(partition) => {

@@ -95,8 +95,9 @@ impl Partitions {
             }
             let future = self.abandoned_future(node, key, found);
             let known = self.lifecycle.deleted.get(&key).and_then(|deleted| deleted.known);
-            // The startup scan is stale if the log has been open since.
-            let future = future.filter(|_| known.is_none());
+            // The startup scan is stale if the log has been open since, or was deleted with a spare copy.
+            let is_spare = || self.identity.found.spare_future_of(&topic.name, key).is_some();
+            let future = future.filter(|_| known.is_none() && !is_spare());
             let was_emptied = is_awaited
                 && own.is_none_or(|copy| copy.is_blank)
                 && self.was_emptied(node, key, &topic.name);
@@ -306,7 +307,7 @@ impl Partitions {
         let Some(topic) = topic else {
             // The topic was deleted while its log was being opened.
             entry.state = ReplicaState::Leaving(self.identity.dirs[usize::from(dir_index)].path.join(name));
-            return;
+            return self.delete_found_future(node, key, effects);
         };
         match opened {
             Ok(OpenedLog::Log(loaded, report, resolved)) => {

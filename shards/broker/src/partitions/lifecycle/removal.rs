@@ -9,18 +9,19 @@ use storage::jobs::{dir, perform};
 use storage::names::{DirKind, DirName};
 
 use super::bundle::Bundle;
+use super::deleted::delay_ms;
 use super::{ReplicaState, Stage, is_wanted};
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::io::{IoFailure, IoResult, Shortage, io_result};
-use crate::messages::job::JobResult;
+use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::partitions::maintenance::moves::Moves;
-use crate::partitions::maintenance::retention::Retention;
+use crate::partitions::maintenance::retention::{Removal, Retention};
 use crate::partitions::{Operation, Partitions};
 
 /// The first backoff for a blocked directory. It doubles up to a second.
@@ -168,6 +169,32 @@ impl Partitions {
             }
         }
         self.next_bundle(now, node, effects);
+    }
+
+    /// Deletes the future replica of a partition that is removed before its move is resumed. One that may be
+    /// the only copy stays, since the topic can be restored. A log that is being opened may yet be kept.
+    pub(super) fn delete_found_future(&mut self, node: &Node, key: PartitionKey, effects: &mut Effects) {
+        let Some(entry) = self.entries.get_mut(&key) else { return };
+        if matches!(entry.state, ReplicaState::Opening) || !std::mem::take(&mut entry.has_future) {
+            return;
+        }
+        let topic = Arc::clone(&entry.topic);
+        let future = self.identity.found.spare_future_of(&topic, key);
+        let Some(&(dir_index, ref name)) = future.filter(|it| !node.dirs.is_failed(it.0)) else { return };
+        let path = self.identity.dirs[usize::from(dir_index)].path.join(name);
+        let to = DirName::marked(&topic, key.partition, self.random(), DirKind::Delete);
+        self.lifecycle.strays_in_flight += 1;
+        effects.dir_job(JobQueue::File, Some(dir_index), move |disk| {
+            JobResult::FutureRenamed(io_result(dir::rename_partition(disk, &path, &to)))
+        });
+    }
+
+    /// If the rename has failed, the next startup makes the future replica a stray.
+    pub fn on_future_renamed(&mut self, now: Now, node: &mut Node, renamed: IoResult<PathBuf>) {
+        if let Ok(path) = renamed {
+            self.retention.remove_later(now, node, delay_ms(node), Removal::Dir(path));
+        }
+        self.on_stray_renamed(node);
     }
 
     /// Schedules a retry of blocked work on a partition's directory, and logs `what` if the failure persists.

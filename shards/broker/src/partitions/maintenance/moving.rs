@@ -62,7 +62,9 @@ impl Moves {
         key: PartitionKey,
         effects: &mut Effects,
     ) {
-        let Some(partition) = partitions.entries.get_mut(&key).and_then(Entry::open) else { return };
+        let Some(entry) = partitions.entries.get_mut(&key) else { return };
+        let has_future = std::mem::take(&mut entry.has_future);
+        let Some(partition) = entry.open().filter(|_| has_future) else { return };
         let future = partitions.identity.found.future_of(key.topic, key.partition);
         let Some((to, name)) = future.cloned() else { return };
         if partition.dir == to || node.dirs.is_failed(to) {
