@@ -197,7 +197,7 @@ impl Saved {
         let lines = UNDER_LOAD.iter().chain(&MANUAL_ONLY).map(|line| (line, self.pair(line).ok()));
         let lines: Vec<_> = lines.filter(|(_, pair)| pair.is_some()).collect();
         let mut origins = origins(&lines);
-        origins.extend(trouble.own_sides().map(|side| ("the sick node", side)));
+        origins.extend(trouble.own_sides());
         format!("{}\n{}\n", table(&lines, "../perf/results"), conditions(&origins))
     }
 
@@ -299,7 +299,11 @@ fn name_once(described: impl Iterator<Item = (String, String)>) -> String {
     groups.sort_by_key(|(subjects, _)| std::cmp::Reverse(subjects.len()));
     let mut groups = groups.into_iter();
     let first = groups.next().map(|(_, description)| description).unwrap_or_default();
-    groups.fold(first, |text, (subjects, other)| format!("{text}; for {}, {other}", subjects.join(" and ")))
+    let list = |subjects: &[String]| match subjects {
+        [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
+        _ => subjects.concat(),
+    };
+    groups.fold(first, |text, (subjects, other)| format!("{text}; for {}, {other}", list(&subjects)))
 }
 
 /// A time gets the unit that suits its size. Cores are given in percent.

@@ -64,9 +64,12 @@ impl Results {
         format!("{out}\nRounds per event: {rounds}.\n")
     }
 
-    /// Corelog's sides, each of which describes its machine and its binary.
-    pub(crate) fn own_sides(&self) -> impl Iterator<Item = &Value> {
-        EVENTS.into_iter().filter_map(|event| Some(self.side(event, Server::Corelog)?.0))
+    /// Corelog's sides, each of which describes its machine and its binary, with the subject of each.
+    pub(crate) fn own_sides(&self) -> impl Iterator<Item = (&'static str, &Value)> {
+        let subject = |event| if event == Event::Roll { "the rolling restart" } else { "the sick node" };
+        EVENTS
+            .into_iter()
+            .filter_map(move |event| Some((subject(event), self.side(event, Server::Corelog)?.0)))
     }
 
     /// Corelog's side of each event, unless a stall fell into a quiet period that its figures refer to.
@@ -307,6 +310,15 @@ mod tests {
         check(results, Event::Roll, Server::Kafka, json!({ "p999_ms": 199 }), "failed write | **missed** |");
         check(results, Event::Roll, Server::Kafka, json!({ "p999_ms": 200 }), "failed write | met |");
         check(results, Event::Roll, Server::Corelog, json!({ "p999_ms": 1, "failed": 1 }), "**missed**");
+    }
+
+    #[test]
+    fn rolling_restart_names_its_build_apart_from_the_sick_node() {
+        let mut results = Results::default();
+        results.set(Event::Leader, Server::Corelog, json!("old"));
+        results.set(Event::Roll, Server::Corelog, json!("new"));
+        let expected = [("the sick node", &json!("old")), ("the rolling restart", &json!("new"))];
+        assert_eq!(Vec::from_iter(results.own_sides()), expected);
     }
 
     #[test]
