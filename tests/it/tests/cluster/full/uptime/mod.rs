@@ -4,7 +4,7 @@
 //! leader change.
 //!
 //! - Everything expires on its day. The only warnings may be of slow requests and writes, which a step
-//!   causes.
+//!   causes, and of the controller while a measurement freezes it.
 //! - From the middle to the end, the live heap, descriptors, series and idle wake-ups may grow by 5 %, and
 //!   the heap by 1 KiB more for each kept segment.
 //! - After a week of NoOpRecords, a restart may take twice the memory of the first start.
@@ -53,6 +53,9 @@ const NODE_TIMEOUTS: [&str; 7] = [
     "replica.socket.timeout.ms",
     "request.timeout.ms",
 ];
+/// The warnings of a node whose controller a measurement has frozen.
+const WHILE_FROZEN: [&str; 2] =
+    ["for=BrokerHeartbeat why=\"request timed out\"", "no response from the controller"];
 /// An idle controller writes two a second.
 const NO_OPS_PER_WEEK: i64 = 2 * 7 * DAY_SECONDS as i64;
 
@@ -74,10 +77,10 @@ fn a_year_of_uptime_leaks_nothing_and_everything_expires_on_its_day() {
     cluster.ids().for_each(|id| crate::set(&cluster[id], &timeouts.each_ref().map(String::as_str)));
     let first_peaks = start(&mut cluster, &clock);
     let (mut steady, mut daily) = connect(&cluster, day_count);
-    let startup_sizes: Vec<usize> = cluster.ids().map(|id| log(&cluster, id).len()).collect();
+    let mut read_sizes: Vec<usize> = cluster.ids().map(|id| log(&cluster, id).len()).collect();
 
     let (began, mut measured) = (Instant::now(), Vec::new());
-    let mut descriptors = Vec::new();
+    let (mut descriptors, mut faults) = (Vec::new(), Vec::new());
     for day in 1..=day_count {
         steady.work(clock.now());
         daily.work(&cluster, clock.now());
@@ -86,21 +89,17 @@ fn a_year_of_uptime_leaks_nothing_and_everything_expires_on_its_day() {
         daily.check_expiration();
         descriptors.push(usage::descriptor_counts(&cluster));
         if day % (day_count / 2) == 0 {
+            faults.extend(take_warnings(&cluster, &mut read_sizes).take(30));
             measured.push(usage::measure(&cluster, &clock, &admins, &descriptors));
+            let is_expected = |line: &String| WHILE_FROZEN.iter().any(|words| line.contains(words));
+            faults.extend(take_warnings(&cluster, &mut read_sizes).filter(|line| !is_expected(line)));
             println!("day {day}, after {:.0?}:", began.elapsed());
             measured.last().into_iter().flatten().for_each(|usage| println!("  {usage:?}"));
         }
     }
-    let mut faults = Vec::new();
     for (index, id) in cluster.ids().enumerate() {
         let grown = measured[1][index].growth_since(&measured[0][index], day_count as u64 / 2);
-        let log = log(&cluster, id);
-        // A request or write that is in flight during a step takes a day.
-        let is_expected = |line: &str| line.contains(" level=info ") || line.contains("msg=\"slow ");
-        let lines = log[startup_sizes[index]..].lines().filter(|line| !is_expected(line));
-        faults.extend(
-            grown.into_iter().chain(lines.take(10).map(String::from)).map(|it| format!("node {id}: {it}")),
-        );
+        faults.extend(grown.into_iter().map(|it| format!("node {id}: {it}")));
     }
 
     drop((steady, daily));
@@ -119,6 +118,19 @@ fn a_year_of_uptime_leaks_nothing_and_everything_expires_on_its_day() {
         );
     }
     assert!(faults.is_empty(), "{}", faults.join("\n"));
+}
+
+/// The warnings and errors that each node has logged beyond its read size, which this advances.
+fn take_warnings(cluster: &Cluster, read_sizes: &mut [usize]) -> impl Iterator<Item = String> + use<> {
+    // A request or write that is in flight during a step takes a day.
+    let is_expected = |line: &str| line.contains(" level=info ") || line.contains("msg=\"slow ");
+    let mut warnings = Vec::new();
+    for (id, read_size) in cluster.ids().zip(read_sizes) {
+        let log = log(cluster, id);
+        let lines = log[std::mem::replace(read_size, log.len())..].lines();
+        warnings.extend(lines.filter(|line| !is_expected(line)).map(|line| format!("node {id}: {line}")));
+    }
+    warnings.into_iter()
 }
 
 fn count(variable: &str, default: i64) -> i64 {

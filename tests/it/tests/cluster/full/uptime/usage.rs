@@ -33,7 +33,9 @@ pub fn descriptor_counts(cluster: &Cluster) -> Vec<u64> {
     cluster.ids().map(|id| names(Path::new(&proc(&cluster[id], "fd"))).len() as u64).collect()
 }
 
-/// Leaves the cluster idle for some time, and measures each node. `descriptors` has each day's counts.
+/// Leaves the cluster idle for some time, and measures each node while the others are frozen. Idle replica
+/// fetches would otherwise add 200 to 500 wake-ups to a window, by how many of them happen to be in phase.
+/// `descriptors` has each day's counts.
 pub fn measure(
     cluster: &Cluster,
     clock: &SteppedClock,
@@ -45,14 +47,19 @@ pub fn measure(
     let recent = &descriptors[descriptors.len().saturating_sub(AVERAGED_DAYS)..];
     // Lets the day's jobs finish.
     std::thread::sleep(WINDOW / 2);
-    let sample = |node: &&Node| (waits(node), clock.heap_bytes(node), node.processor_time());
-    let mut samples = vec![Vec::from_iter(nodes.iter().map(sample))];
-    for _ in 0..WINDOW_COUNT {
-        std::thread::sleep(WINDOW);
-        samples.push(nodes.iter().map(sample).collect());
-    }
     let usage = |(index, node): (usize, &&Node)| {
-        let own: Vec<_> = samples.iter().map(|all| &all[index]).collect();
+        let others = || nodes.iter().filter(|other| other.pid() != node.pid());
+        others().for_each(|other| other.signal("STOP"));
+        let sample = |pause| {
+            std::thread::sleep(pause);
+            (waits(node), clock.heap_bytes(node), node.processor_time())
+        };
+        // The pending fetches expire first.
+        let mut own = vec![sample(Duration::from_secs(1))];
+        own.extend([WINDOW; WINDOW_COUNT].map(sample));
+        others().for_each(|other| other.signal("CONT"));
+        // They catch up before the next node is measured.
+        std::thread::sleep(Duration::from_secs(2));
         let wake_ups = |before: &BTreeMap<String, u64>, after: &BTreeMap<String, u64>| {
             after.iter().map(|(thread, count)| count.saturating_sub(*before.get(thread).unwrap_or(&0))).sum()
         };
