@@ -62,6 +62,7 @@ pub struct Metrics {
     pub follower_fetches: Box<ApiCounts>,
     pub faults: FaultCounts,
     pub rejected: RejectedCounts,
+    pub expired: ExpiredWaits,
     pub deferred: DeferredCounts,
     pub share: ShareCounts,
     /// How long share-partitions took to load, in milliseconds.
@@ -190,6 +191,15 @@ pub struct RejectedCounts {
     pub topic_creations: u64,
     /// Fetches that completed early because there was no memory budget to wait.
     pub fetch_waits: u64,
+}
+
+/// Waits that have ended before a change was usable on this broker.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct ExpiredWaits {
+    /// Of a client's request, for the log of a new partition.
+    pub new_log: u64,
+    /// Of the controller's response, for this broker's metadata to have the change.
+    pub metadata: u64,
 }
 
 /// How often the coordinators' work was too much for one turn. The simulator checks that it reaches each of

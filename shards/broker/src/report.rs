@@ -185,6 +185,7 @@ pub struct CoreReport {
     pub faults: FaultCounts,
     /// See [`Metrics`].
     pub rejected: RejectedCounts,
+    pub expired: crate::metrics::ExpiredWaits,
     pub latency: crate::metrics::LatencyCounts,
     /// `corelog.slow.request.ms`
     pub slow_request_ms: i64,
@@ -465,6 +466,7 @@ impl CoreReport {
             authentications: node.metrics.authentications.clone(),
             faults: node.metrics.faults,
             rejected: node.metrics.rejected,
+            expired: node.metrics.expired,
             latency: node.metrics.latency,
             slow_request_ms: (node.slow_request_ns / 1_000_000) as i64,
             failed_dirs: dirs.clone().filter(|dir| node.dirs.is_failed(*dir)).collect(),

@@ -671,6 +671,12 @@ static ROWS: &[Metric] = table! {
         v.drops.iter().for_each(|(what, reason, count)| out(&[what, reason], (*count).into()));
         out(&["producer", "no-room"], v.producers_dropped.into());
     }).of_partitions();
+    /// Waits that ended before a change was usable on this broker: of a request for a new partition's log
+    /// (`new-log`), or of the controller's response for the broker's own metadata (`metadata`).
+    meter("corelog.server:type=Bounds,name=ExpiredWaitsPerSec,wait=*", "waits", |v, out| {
+        out(&["new-log"], sum(v, |core| core.report.expired.new_log).into());
+        out(&["metadata"], sum(v, |core| core.report.expired.metadata).into());
+    });
     /// Logs whose incomplete last write was truncated at startup.
     meter("corelog.log:type=Log,name=TornTailsPerSec", "logs", |v, out| one(out, sum(v, |core| core.report.faults.torn_tails)));
     /// Logs that were repaired for more corruption than a crash leaves.
