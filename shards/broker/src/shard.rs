@@ -241,8 +241,7 @@ impl Shard {
             JobResult::DirsRenamed(left) => {
                 self.partitions.on_dirs_renamed(now, &mut self.node, left, effects)
             }
-            JobResult::SetAside(_) => self.partitions.on_stray_renamed(&mut self.node),
-            JobResult::FutureRenamed(path) => self.partitions.on_future_renamed(now, &mut self.node, path),
+            JobResult::SetAside(deleted) => self.partitions.on_set_aside(now, &mut self.node, deleted),
             JobResult::FreeSpace(dir, room) => self.partitions.on_free_space(&mut self.node, dir, room),
             JobResult::Probed(dir, result) => {
                 self.partitions.on_probed(now, &mut self.node, dir, result, effects)

@@ -94,10 +94,8 @@ pub enum JobResult {
     LogsClosed(Vec<(Token, IoResult<()>)>),
     /// The directories of removed replicas were renamed.
     DirsRenamed(Vec<(Token, IoResult<()>)>),
-    /// A partition directory that the metadata does not know was renamed as stray.
-    SetAside(IoResult<()>),
-    /// The future replica of a partition that was removed before its log had opened was renamed for deletion.
-    FutureRenamed(IoResult<PathBuf>),
+    /// A stray directory or a future replica without a move was renamed. The path is one to remove later.
+    SetAside(Option<PathBuf>),
     /// The free space of a log dir's filesystem.
     FreeSpace(u16, IoResult<DiskSpace>),
     /// A test write to a log dir.

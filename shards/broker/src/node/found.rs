@@ -45,6 +45,12 @@ impl FoundDir {
     pub fn may_be_of(self, topic: Uuid) -> bool {
         self.topic.is_none_or(|own| own == topic)
     }
+
+    /// Whether the directory may hold records of this topic.
+    #[must_use]
+    pub fn is_log_of(self, topic: Uuid) -> bool {
+        self.may_be_of(topic) && !self.is_blank
+    }
 }
 
 impl FoundPartitions {
@@ -120,7 +126,7 @@ impl FoundPartitions {
     pub fn spare_future_of(&self, name: &str, key: PartitionKey) -> Option<&(u16, String)> {
         let future = self.future_of(key.topic, key.partition)?;
         let own = self.dir_of(name, key.partition, key.topic)?;
-        (own.may_be_of(key.topic) && !own.is_blank).then_some(future)
+        own.is_log_of(key.topic).then_some(future)
     }
 
     /// All future replicas, in no particular order.

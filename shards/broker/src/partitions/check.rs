@@ -3,7 +3,7 @@
 use protocol::Map;
 
 use super::Partitions;
-use super::lifecycle::ReplicaState;
+use super::lifecycle::state::{Entry, ReplicaState};
 use super::partition::Partition;
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::partitions::maintenance::cleaner::Cleaner;
@@ -24,6 +24,9 @@ impl Partitions {
         for (key, entry) in &self.entries {
             assert_eq!(entry.in_flight, in_flight.get(key).copied().unwrap_or(0), "operations on {key:?}");
         }
+        let awaited_count =
+            self.entries.values().filter_map(Entry::pending).filter(|log| log.is_awaited).count();
+        assert_eq!(self.lifecycle.queue.awaited as usize, awaited_count, "logs that readiness waits for");
         Cleaner::check_cleaning(self);
         self.open().for_each(Partition::check);
         self.verifier.check();
@@ -32,7 +35,7 @@ impl Partitions {
 
     /// The partitions whose logs are open.
     pub fn open(&self) -> impl Iterator<Item = &Partition> {
-        self.entries.values().filter_map(|entry| match &entry.state {
+        self.entries.values().filter_map(|entry| match entry.state() {
             ReplicaState::Open(partition) | ReplicaState::Closing(partition) => Some(&**partition),
             _ => None,
         })
@@ -40,7 +43,7 @@ impl Partitions {
 
     #[must_use]
     pub fn is_watched_by(&self, key: PartitionKey, requester: Requester) -> bool {
-        match self.entries.get(&key).map(|entry| &entry.state) {
+        match self.entries.get(&key).map(Entry::state) {
             Some(ReplicaState::Open(it)) => it.watches.iter().any(|watch| watch.requester == requester),
             // The log closes for a shutdown.
             _ => self.are_closing(),

@@ -60,7 +60,8 @@ use crate::messages::mesh::Mesh;
 use crate::messages::partition::{FetchResult, PartitionRequest, ShardResponse};
 use crate::messages::timer::Timer;
 use config::log_config;
-use lifecycle::{Entry, Lifecycle, ReplicaState, Stage};
+use lifecycle::state::{Entry, ReplicaState};
+use lifecycle::{Lifecycle, Stage};
 use maintenance::Schedule;
 use maintenance::cleaner::{Cleaner, Replacing};
 use maintenance::idle::Idle;
@@ -223,6 +224,17 @@ impl Partitions {
         let entry = self.entries.get_mut(&key).expect("an entry stays until its operations have ended");
         entry.in_flight -= 1;
         Some((key, operation))
+    }
+
+    /// Ends the work that the fields of `Partitions` keep for a replica which is being removed.
+    fn end_background_work(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        self.replication.dirty.push(key);
+        self.fail_unverified(key, ErrorCode::NotLeaderOrFollower);
+        Cleaner::forget_cleaning(self, node, Some(key), effects);
+        Moves::forget_move(self, node, key, effects);
+        self.scrubber.forget(key);
+        self.recheck_holes(node, key);
+        self.replication.unwritable.forget(key);
     }
 
     /// Handles a request to one partition. Returns `None` if the response comes later, in `responses`.
@@ -677,10 +689,10 @@ impl Partitions {
 
     /// The error for a partition that does not exist, is being opened or closed, or is in a failed log dir.
     fn missing_error(&self, node: &Node, key: PartitionKey) -> ErrorCode {
-        let state = self.entries.get(&key).map(|entry| &entry.state);
+        let state = self.entries.get(&key).map(Entry::state);
         match node.image.partition(key.topic, key.partition) {
             None => ErrorCode::UnknownTopicOrPartition,
-            Some(_) if matches!(state, Some(ReplicaState::Offline)) => ErrorCode::KafkaStorageError,
+            Some(_) if matches!(state, Some(ReplicaState::Offline(_))) => ErrorCode::KafkaStorageError,
             Some(_) => ErrorCode::NotLeaderOrFollower,
         }
     }

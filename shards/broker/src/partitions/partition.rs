@@ -36,6 +36,7 @@ use crate::messages::partition::{Acks, ErrorDetails, PartitionChange, Progress, 
 use crate::metrics::TopicSlot;
 
 use super::assignment::Assignment;
+use super::lifecycle::state::Availability;
 use super::maintenance::ScheduleState;
 use super::maintenance::cleaner::CleanerState;
 use super::maintenance::idle::IdleState;
@@ -108,6 +109,7 @@ pub struct Partition {
     pub assignment: Assignment,
     /// A write has failed, and no probe of its log dir has succeeded since (`unwritable`).
     pub(super) is_unwritable: bool,
+    pub(super) availability: Availability,
     pub(super) following: Following,
     pub(super) deletions: Vec<Deletion>,
     pub(super) retention: RetentionState,
@@ -161,6 +163,7 @@ impl Partition {
             isr: Isr::default(),
             assignment: Assignment::SOLE_REPLICA,
             is_unwritable: false,
+            availability: Availability::default(),
             following: Following::default(),
             deletions: Vec::new(),
             retention: RetentionState::default(),

@@ -17,7 +17,7 @@ use storage::log::UpperBound;
 use storage::lookup::Lookup;
 use storage::{Located, ReadError, ReadRange};
 
-use super::lifecycle::{Entry, ReplicaState};
+use super::lifecycle::state::Entry;
 use super::partition::{Partition, epoch_end_error};
 use super::search::Search;
 use super::{Partitions, serving};
@@ -422,7 +422,7 @@ impl Partitions {
 
     /// The tail's copy of a recent range. Like a Fetch, this makes the tail keep the next writes.
     pub fn read_tail(&mut self, now: Mono, key: PartitionKey, range: &ReadRange) -> Option<Bytes> {
-        let ReplicaState::Open(partition) = &mut self.entries.get_mut(&key)?.state else { return None };
+        let partition = self.entries.get_mut(&key)?.open()?;
         let copy = self.tail.on_fetch(now, &mut partition.tail, Some(range), i32::MAX)?;
         Some(copy.slice(range.position, range.len))
     }

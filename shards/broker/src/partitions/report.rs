@@ -5,7 +5,7 @@ use std::sync::Arc;
 use protocol::Mono;
 
 use super::Partitions;
-use super::lifecycle::{Entry, ReplicaState};
+use super::lifecycle::state::{Entry, ReplicaState};
 use super::partition::{Partition, Role};
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::metrics::{ScrubCounts, TailCounts};
@@ -35,7 +35,7 @@ impl Partitions {
         let row = |key, kind, from| (Some(key), Stall::new(core, kind, Span::new(from, now)));
         let mut rows = Vec::new();
         for &key in keys {
-            if let Some(Entry { state: ReplicaState::Open(partition), .. }) = self.entries.get(&key) {
+            if let Some(ReplicaState::Open(partition)) = self.entries.get(&key).map(Entry::state) {
                 rows.extend(partition.ongoing_stalls().map(|(kind, from)| row(key, kind, from)));
                 let unverified_since = self.verifier.firsts_of(key).map(|batch| batch.arrived_at).min();
                 rows.extend(unverified_since.map(|from| row(key, StallKind::Verification, from)));
@@ -47,7 +47,7 @@ impl Partitions {
     /// The log of an open partition.
     #[must_use]
     pub fn reported_log(&self, key: PartitionKey) -> Option<&storage::Log> {
-        match &self.entries.get(&key)?.state {
+        match self.entries.get(&key)?.state() {
             ReplicaState::Open(partition) => Some(&partition.log),
             _ => None,
         }
@@ -71,9 +71,9 @@ impl Partitions {
 }
 
 fn of_entry(key: PartitionKey, entry: &Entry) -> Option<PartitionReport> {
-    match &entry.state {
-        ReplicaState::Open(partition) | ReplicaState::Truncating(partition) => Some(of(partition)),
-        ReplicaState::Offline => Some(PartitionReport {
+    match entry.state() {
+        ReplicaState::Open(partition) | ReplicaState::Truncating(partition, _) => Some(of(partition)),
+        ReplicaState::Offline(_) => Some(PartitionReport {
             topic: Arc::clone(&entry.topic),
             partition: key.partition.0,
             is_offline: true,

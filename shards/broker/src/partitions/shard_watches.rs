@@ -16,7 +16,7 @@ use protocol::{ErrorCode, Mono, Offset};
 use storage::Located;
 
 use super::Partitions;
-use super::lifecycle::Entry;
+use super::lifecycle::state::Entry;
 use super::partition::{Partition, Role};
 use super::reads::Fired;
 use crate::messages::idle::{EndState, IdleSnapshot, StaleCounts};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use protocol::Offset;
 
 use super::Partitions;
-use super::lifecycle::{Entry, ReplicaState};
+use super::lifecycle::state::{Entry, ReplicaState};
 use super::maintenance::moves::FutureSize;
 use super::partition::Partition;
 use crate::messages::ids::PartitionKey;
@@ -25,8 +25,8 @@ impl Partitions {
         };
         let is_wanted = |key: &PartitionKey| wanted.is_none_or(|wanted| wanted.contains(key));
         for (key, future) in self.moves.future_sizes().filter(|(key, _)| is_wanted(key)) {
-            let state = self.entries.get(&key).map(|entry| &entry.state);
-            if let Some(ReplicaState::Open(partition) | ReplicaState::Truncating(partition)) = state {
+            let state = self.entries.get(&key).map(Entry::state);
+            if let Some(ReplicaState::Open(partition) | ReplicaState::Truncating(partition, _)) = state {
                 let log = &partition.log;
                 let lag = log.end().0 - future.end.unwrap_or(log.local_start()).0;
                 let FutureSize { dir, size_bytes, .. } = future;
@@ -40,10 +40,10 @@ impl Partitions {
 /// An operator who empties a log dir must also find the logs that are being created or truncated. After
 /// a failed attempt they are omitted, because the balancer takes a listed replica for one that can catch up.
 fn listed((key, entry): (&PartitionKey, &Entry)) -> Option<LogSize> {
-    match &entry.state {
-        ReplicaState::Opening if entry.is_new() => Some(of_empty(*key, entry, entry.counted_dir?)),
+    match entry.state() {
+        ReplicaState::Opening(log) if log.is_new() => Some(of_empty(*key, entry, entry.counted_dir?)),
         // A replica that was removed meanwhile is no longer counted.
-        ReplicaState::Truncating(it) if entry.tries_count == 0 => entry.counted_dir.map(|_| of(it)),
+        ReplicaState::Truncating(it, 0) => entry.counted_dir.map(|_| of(it)),
         _ => of_entry(entry),
     }
 }
@@ -63,7 +63,7 @@ pub(super) fn of_empty(key: PartitionKey, entry: &Entry, dir: u16) -> LogSize {
 }
 
 fn of_entry(entry: &Entry) -> Option<LogSize> {
-    match &entry.state {
+    match entry.state() {
         ReplicaState::Open(partition) => Some(of(partition)),
         _ => None,
     }

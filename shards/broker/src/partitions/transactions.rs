@@ -17,7 +17,7 @@ use storage::batch::{self, BatchInfo};
 use storage::producers::{Origin, ProducerEntry};
 
 use super::Partitions;
-use super::lifecycle::Entry;
+use super::lifecycle::state::Entry;
 use super::partition::{Partition, Role, error_response};
 use crate::error;
 use crate::messages::effect::Effects;

@@ -11,7 +11,7 @@ use storage::jobs::perform;
 use storage::names::DirName;
 use storage::work::{SyncPlan, Work};
 
-use super::lifecycle::{Entry, ReplicaState};
+use super::lifecycle::state::{Entry, ReplicaState};
 use super::maintenance::retention::Removal;
 use super::partition::{Partition, Role, error_response};
 use super::transactions::Batch;
@@ -89,8 +89,10 @@ impl Partitions {
     /// The log dir of a log that is open, or is being truncated or closed.
     #[must_use]
     pub fn dir_of_log(&self, key: PartitionKey) -> Option<u16> {
-        match &self.entries.get(&key)?.state {
-            ReplicaState::Open(it) | ReplicaState::Truncating(it) | ReplicaState::Closing(it) => Some(it.dir),
+        match self.entries.get(&key)?.state() {
+            ReplicaState::Open(it) | ReplicaState::Truncating(it, _) | ReplicaState::Closing(it) => {
+                Some(it.dir)
+            }
             _ => None,
         }
     }

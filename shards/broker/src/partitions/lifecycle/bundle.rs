@@ -2,6 +2,8 @@
 //!
 //! Each job costs two wake-ups and an event, which is more than the file work of most partitions.
 
+use std::collections::BTreeMap;
+
 use storage::Disk;
 
 use super::Queue;
@@ -15,41 +17,39 @@ const PARTITIONS_MAX: usize = 128;
 /// Bundles in flight per shard. The second is queued while the first runs.
 const IN_FLIGHT_MAX: usize = 2;
 
-/// The operation token and the job's input for each partition.
-pub(super) struct Bundle<T>(Vec<(Token, T)>);
+/// Performs a bundle's file work, and returns one result per partition.
+type Work<T, R> = fn(&dyn Disk, Vec<T>) -> Vec<R>;
 
-impl<T> Default for Bundle<T> {
-    fn default() -> Self {
-        Self(Vec::new())
-    }
+/// The jobs that are being filled: one per log dir, so that its partitions share a sync.
+pub(super) struct Bundles<T, R> {
+    work: Work<T, R>,
+    done: fn(Vec<(Token, R)>) -> JobResult,
+    by_dir: BTreeMap<Option<u16>, Vec<(Token, T)>>,
 }
 
-impl<T: Send + 'static> Bundle<T> {
-    pub fn push(&mut self, token: Token, partition: T) {
-        self.0.push((token, partition));
+impl<T: Send + 'static, R: 'static> Bundles<T, R> {
+    pub fn new(work: Work<T, R>, done: fn(Vec<(Token, R)>) -> JobResult) -> Self {
+        Self { work, done, by_dir: BTreeMap::new() }
     }
 
-    pub fn is_full(&self) -> bool {
-        self.0.len() >= PARTITIONS_MAX
-    }
-
-    /// Drains the bundle into a job. `work` returns one result per partition.
-    pub fn submit<R: 'static>(
-        &mut self,
-        queue: &mut Queue,
-        dir: Option<u16>,
-        effects: &mut Effects,
-        work: impl FnOnce(&dyn Disk, Vec<T>) -> Vec<R> + Send + 'static,
-        done: fn(Vec<(Token, R)>) -> JobResult,
-    ) {
-        if self.0.is_empty() {
-            return;
+    /// Adds an operation's token and input, and submits the bundle if it is full.
+    pub fn push(&mut self, queue: &mut Queue, dir: Option<u16>, input: (Token, T), effects: &mut Effects) {
+        let bundle = self.by_dir.entry(dir).or_default();
+        bundle.push(input);
+        if bundle.len() == PARTITIONS_MAX {
+            Self { by_dir: self.by_dir.remove_entry(&dir).into_iter().collect(), ..*self }
+                .submit(queue, effects);
         }
-        queue.in_flight += 1;
-        let (tokens, partitions): (Vec<Token>, Vec<T>) = self.0.drain(..).unzip();
-        effects.dir_job(JobQueue::File, dir, move |disk| {
-            done(tokens.into_iter().zip(work(disk, partitions)).collect())
-        });
+    }
+
+    pub fn submit(self, queue: &mut Queue, effects: &mut Effects) {
+        let Self { work, done, by_dir } = self;
+        for (dir, bundle) in by_dir {
+            queue.in_flight += 1;
+            let (tokens, inputs): (Vec<Token>, Vec<T>) = bundle.into_iter().unzip();
+            let job = move |disk: &dyn Disk| done(tokens.into_iter().zip(work(disk, inputs)).collect());
+            effects.dir_job(JobQueue::File, dir, job);
+        }
     }
 }
 

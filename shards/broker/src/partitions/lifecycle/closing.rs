@@ -1,14 +1,16 @@
 //! Closes all logs in bundles for a clean shutdown. Nothing is synced here: the shard that owns a log dir
 //! syncs it once all logs are closed (`checkpoints`).
 
-use protocol::{BrokerId, ErrorCode, LeaderEpoch, Now};
+use std::collections::BTreeMap;
+
+use protocol::{ErrorCode, Now};
 use storage::Disk;
 use storage::jobs::perform;
-use storage::names::DirName;
 use storage::work::Finish;
 
-use super::bundle::Bundle;
-use super::{Entry, ReplicaState, Stage, is_wanted};
+use super::bundle::Bundles;
+use super::state::{ReplicaState, Transition};
+use super::{Stage, is_wanted};
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{CoreId, PartitionKey, Token};
@@ -19,7 +21,6 @@ use crate::messages::mesh::Mesh;
 use crate::node::Node;
 use crate::partitions::maintenance::cleaner::Cleaner;
 use crate::partitions::maintenance::moves::Moves;
-use crate::partitions::partition::Role;
 use crate::partitions::{Operation, Partitions};
 
 impl Partitions {
@@ -29,13 +30,13 @@ impl Partitions {
             return;
         }
         self.lifecycle.queue.stage = Stage::Closing;
-        self.reject_all_early();
         Cleaner::forget_cleaning(self, node, None, effects);
         Moves::stop_moves(self, now, node, effects);
         // Space may have been freed since the last attempt.
         self.retry_all(node, effects);
         let mut keys: Vec<PartitionKey> = self.entries.keys().copied().collect();
         keys.sort_unstable();
+        keys.iter().for_each(|key| self.reject_early(*key, ErrorCode::NotLeaderOrFollower));
         self.lifecycle.queue.waiting = keys.into();
         self.close_next(node, effects);
     }
@@ -45,35 +46,44 @@ impl Partitions {
         let close = |disk: &dyn Disk, logs: Vec<Finish>| -> Vec<IoResult<()>> {
             logs.iter().map(|finish| io_result(perform::close(disk, finish))).collect()
         };
-        let mut bundle = Bundle::default();
+        let mut bundles = Bundles::new(close, JobResult::LogsClosed);
         while self.lifecycle.queue.has_capacity(&self.identity)
             && let Some(key) = self.lifecycle.queue.waiting.pop_front()
         {
-            if let Some((token, finish)) = self.begin_to_close(node, key) {
-                bundle.push(token, finish);
-            }
-            if bundle.is_full() {
-                bundle.submit(&mut self.lifecycle.queue, None, effects, close, JobResult::LogsClosed);
+            if let Some(input) = self.begin_to_close(node, key, effects) {
+                bundles.push(&mut self.lifecycle.queue, None, input, effects);
             }
         }
-        bundle.submit(&mut self.lifecycle.queue, None, effects, close, JobResult::LogsClosed);
+        bundles.submit(&mut self.lifecycle.queue, effects);
         self.maybe_closed(node);
     }
 
-    fn begin_to_close(&mut self, node: &mut Node, key: PartitionKey) -> Option<(Token, Finish)> {
+    fn begin_to_close(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) -> Option<(Token, Finish)> {
         let entry = self.entries.get(&key)?;
-        match &entry.state {
+        match entry.state() {
             ReplicaState::Open(open) if entry.in_flight == 0 && !open.has_queued() => {}
-            ReplicaState::Waiting | ReplicaState::Offline => {
-                self.drop_unopened(node, key);
+            ReplicaState::Waiting(log) | ReplicaState::Offline(log) if entry.in_flight == 0 => {
+                // If the previous run crashed, the log still needs recovery.
+                if let Some(copy) = log.found.filter(|copy| !self.identity.dirs[usize::from(copy.dir)].clean)
+                {
+                    let mut entries = CheckpointEntries::of(copy.dir);
+                    entries.unrecovered();
+                    entries.send(node);
+                }
+                self.transition(node, key, Transition::Remove, effects);
                 return None;
             }
-            ReplicaState::Truncating(_) => {
+            ReplicaState::Truncating(..) => {
                 // The truncation may have failed for lack of space, and is retried once more.
                 self.replication.pending_truncations.push(key);
                 return None;
             }
-            ReplicaState::Leaving(_) => {
+            ReplicaState::Leaving(..) => {
                 // The rename was blocked, and may succeed now.
                 self.lifecycle.leaving.push(key);
                 return None;
@@ -82,29 +92,9 @@ impl Partitions {
         }
         self.fail_unverified(key, ErrorCode::NotLeaderOrFollower);
         let is_whole = self.abandon(node, key);
-        let entry = self.entries.get_mut(&key)?;
-        let ReplicaState::Open(mut partition) = std::mem::replace(&mut entry.state, ReplicaState::Offline)
-        else {
-            return None;
-        };
-        let no_leader = Role::Follower(BrokerId::NONE, LeaderEpoch::NONE);
-        let kafka = &self.identity.shared.kafka_followers;
-        partition.hold_produces(ErrorCode::NotLeaderOrFollower, kafka, &mut self.replication.held);
-        partition.become_role(no_leader, &mut self.responses, &mut self.fired);
-        let finish = partition.log.close();
-        entry.state = ReplicaState::Closing(partition);
+        let finish = self.end_role(key).log.close();
+        self.transition(node, key, Transition::Close, effects);
         Some((self.begin(node, key, Operation::Close { is_whole }), finish))
-    }
-
-    /// Drops a log that was not opened before shutdown. If the previous run crashed, the log still needs
-    /// recovery.
-    fn drop_unopened(&mut self, node: &mut Node, key: PartitionKey) {
-        let found = self.entries.remove(&key).and_then(|entry| entry.found);
-        if let Some(copy) = found.filter(|copy| !self.identity.dirs[usize::from(copy.dir)].clean) {
-            let mut entries = CheckpointEntries::of(copy.dir);
-            entries.unrecovered();
-            node.send(self.identity.dir_owner(copy.dir), Mesh::CheckpointRequest(Box::new(entries)));
-        }
     }
 
     pub fn on_logs_closed(
@@ -114,44 +104,33 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         self.lifecycle.queue.in_flight -= 1;
-        let mut by_dir: Vec<Option<CheckpointEntries>> =
-            (0..self.identity.dirs.len()).map(|_| None).collect();
+        let mut by_dir = BTreeMap::new();
         for (token, result) in closed {
             let Some((key, Operation::Close { is_whole })) = self.end(token) else { continue };
-            if let Some(entry) = self.entries.get_mut(&key)
-                && let ReplicaState::Closing(partition) = &entry.state
-                && !is_wanted(node, key)
-            {
+            let ReplicaState::Closing(partition) = self.entries[&key].state() else {
+                unreachable!("a log stays as it is while it is closed");
+            };
+            if !is_wanted(node, key) {
                 // The topic was deleted while the log was closing. The directory is renamed now, or the next
                 // startup would treat it as a stray.
-                entry.state = ReplicaState::Leaving(partition.log.dir().to_path_buf());
+                self.transition(node, key, Transition::Leave(partition.log.dir().to_path_buf()), effects);
                 self.step(node, key, effects);
                 continue;
             }
-            let Some(Entry { state: ReplicaState::Closing(partition), .. }) = self.entries.remove(&key)
-            else {
-                continue;
-            };
-            let entries = &mut by_dir[usize::from(partition.dir)];
-            let entries = entries.get_or_insert_with(|| CheckpointEntries::of(partition.dir));
+            let entries = by_dir.entry(partition.dir).or_insert_with(|| CheckpointEntries::of(partition.dir));
             if result.is_ok() && is_whole {
-                entries.closed(&partition);
+                entries.closed(partition);
             } else {
-                let name = DirName::current(&partition.topic, key.partition);
                 let what = "failed to close log; it will be recovered at the next start";
-                let error = result
-                    .err()
-                    .map_or_else(|| "earlier file work did not complete".to_owned(), |it| it.to_string());
-                let fields = vec![("partition", name), self.dir_field(partition.dir), ("error", error)];
+                let error =
+                    result.err().map_or("earlier file work did not complete".into(), |it| it.to_string());
+                let fields = vec![partition.name_field(), self.dir_field(partition.dir), ("error", error)];
                 effects.log(Level::Warn, what, fields);
-                entries.unclean(&partition);
+                entries.unclean(partition);
             }
+            self.transition(node, key, Transition::Remove, effects);
         }
-        for (dir, entries) in (0..).zip(by_dir) {
-            if let Some(entries) = entries {
-                node.send(self.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
-            }
-        }
+        by_dir.into_values().for_each(|entries| entries.send(node));
         self.close_next(node, effects);
     }
 

@@ -11,7 +11,8 @@ use std::sync::Arc;
 use protocol::{Now, Offset};
 use storage::Log;
 
-use super::{ReplicaState, is_electable, is_wanted};
+use super::is_wanted;
+use super::state::ReplicaState;
 use crate::messages::ids::PartitionKey;
 use crate::node::Node;
 use crate::partitions::Partitions;
@@ -65,23 +66,6 @@ impl Partitions {
         self.retention.remove_later(now, node, delay_ms(node), Removal::Deleted(key, path));
     }
 
-    /// The log dir and name of the directory to restore for a partition without a log. `None` if the metadata
-    /// assigns a log dir that is not configured, since this copy is then stale.
-    pub(super) fn deleted_dir(&self, node: &Node, key: PartitionKey) -> Option<(u16, String)> {
-        // A replica that has to catch up starts empty, since the directory may be partly removed.
-        if !is_electable(node, key) {
-            return None;
-        }
-        let path = self
-            .lifecycle
-            .deleted
-            .get(&key)?
-            .path
-            .as_ref()
-            .filter(|_| self.absent_dir(node, key).is_none())?;
-        Some((self.dir_of(path)?, path.file_name()?.to_str()?.to_owned()))
-    }
-
     /// Returns whether a directory whose delay has passed may be removed. If so, it can no longer be
     /// restored.
     pub(in crate::partitions) fn release_deleted(
@@ -98,7 +82,7 @@ impl Partitions {
             return false;
         }
         let is_opening =
-            self.entries.get(&key).is_some_and(|entry| matches!(entry.state, ReplicaState::Opening));
+            self.entries.get(&key).is_some_and(|entry| matches!(entry.state(), ReplicaState::Opening(_)));
         !is_opening && !is_wanted(node, key) && self.lifecycle.deleted.remove(&key).is_some()
     }
 }

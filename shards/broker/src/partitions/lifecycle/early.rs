@@ -7,10 +7,9 @@
 //! - A batch never waits if an earlier batch of its producer was rejected. A log without state for a producer
 //!   accepts any sequence first, and then rejects earlier ones.
 
-use protocol::{ErrorCode, Map, Mono, Now};
+use protocol::{ErrorCode, Mono, Now};
 
-use super::{Entry, ReplicaState, Stage};
-use crate::messages::effect::Effects;
+use super::state::{Entry, Unopened};
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::PartitionRequest;
 use crate::messages::timer::Timer;
@@ -21,15 +20,10 @@ use crate::partitions::partition::error_response;
 /// The longest wait. A request also waits at most half of its own timeout.
 const WAIT_MS_MAX: i64 = 10_000;
 
-#[derive(Default)]
-pub(super) struct Early {
-    produces: Map<PartitionKey, Vec<Waiting>>,
-}
-
-struct Waiting {
+pub(super) struct EarlyRequest {
     until: Mono,
-    requester: Requester,
-    request: PartitionRequest,
+    pub requester: Requester,
+    pub request: PartitionRequest,
 }
 
 impl Partitions {
@@ -47,47 +41,27 @@ impl Partitions {
         let is_first = info.base_sequence <= 0;
         // An existing log may need recovery, which can take minutes while the request holds memory. Nor do
         // requests wait after the creation has failed for lack of space.
-        let is_made = |entry: &Entry| {
-            entry.is_new() && matches!(entry.state, ReplicaState::Waiting | ReplicaState::Opening)
-        };
-        let is_opening =
-            self.lifecycle.queue.stage < Stage::Closing && self.entries.get(&key).is_some_and(is_made);
+        let is_opening = !self.are_closing()
+            && self.entries.get(&key).and_then(Entry::pending).is_some_and(Unopened::is_new);
         let image = node.image.partition(key.topic, key.partition);
         if !is_opening || image.is_none_or(|partition| partition.leader != self.identity.id) {
             return Some(request);
         }
         let is_of = |request: &PartitionRequest| matches!(request, PartitionRequest::Produce { info, .. } if info.producer_id == producer);
-        let follows = |waiting: &Vec<Waiting>| waiting.iter().any(|waiting| is_of(&waiting.request));
-        if !is_first && !self.lifecycle.early.produces.get(&key).is_some_and(follows) {
+        let early = &mut self.unopened(key).early;
+        if !is_first && !early.iter().any(|waiting| is_of(&waiting.request)) {
             return Some(request);
         }
         let until = now.mono.after_ms((timeout_ms / 2).clamp(0, WAIT_MS_MAX));
-        self.lifecycle.early.produces.entry(key).or_default().push(Waiting { until, requester, request });
+        early.push(EarlyRequest { until, requester, request });
         node.timers.insert(until, Timer::EarlyProduceTimeout(key));
         None
     }
 
-    /// Replays the requests that waited for the log to open.
-    pub(super) fn replay_early(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        key: PartitionKey,
-        effects: &mut Effects,
-    ) {
-        for Waiting { requester, request, .. } in
-            self.lifecycle.early.produces.remove(&key).unwrap_or_default()
-        {
-            let response = self.handle_request(now, node, requester, key, request, effects);
-            self.responses.extend(response.map(|response| (requester, response)));
-        }
-    }
-
     /// Rejects the waiting requests, because the log will not open soon on this broker.
     pub(super) fn reject_early(&mut self, key: PartitionKey, code: ErrorCode) {
-        for Waiting { until, requester, request } in
-            self.lifecycle.early.produces.remove(&key).unwrap_or_default()
-        {
+        let Some(log) = self.entries.get_mut(&key).and_then(Entry::unopened) else { return };
+        for EarlyRequest { until, requester, request } in std::mem::take(&mut log.early) {
             if let PartitionRequest::Produce { info, .. } = &request {
                 self.rejections.insert(until, key, info.into(), code);
             }
@@ -95,17 +69,10 @@ impl Partitions {
         }
     }
 
-    /// Called at shutdown.
-    pub(super) fn reject_all_early(&mut self) {
-        for key in self.lifecycle.early.produces.keys().copied().collect::<Vec<_>>() {
-            self.reject_early(key, ErrorCode::NotLeaderOrFollower);
-        }
-    }
-
     /// If any request has timed out, rejects all of them, since the others may follow it in sequence.
     pub(in crate::partitions) fn expire_early(&mut self, now: Now, key: PartitionKey) {
-        let waiting = self.lifecycle.early.produces.get(&key);
-        if waiting.is_some_and(|waiting| waiting.iter().any(|waiting| waiting.until <= now.mono)) {
+        let log = self.entries.get_mut(&key).and_then(Entry::unopened);
+        if log.is_some_and(|log| log.early.iter().any(|waiting| waiting.until <= now.mono)) {
             self.reject_early(key, ErrorCode::NotLeaderOrFollower);
         }
     }

@@ -15,14 +15,15 @@
 //!   Its broker has to report an empty log (`replicas/log_sizes.rs`).
 
 use metadata::topics::{self, directory};
-use protocol::{BrokerId, Map, Now, Offset};
+use protocol::{BrokerId, ErrorCode, Now};
 
-use super::{ReplicaState, Stage, is_electable};
+use super::state::{Entry, ReplicaState, Unopened};
+use super::{Stage, is_electable, named_dir};
 use crate::health::replica::is_online;
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::messages::partition::LogSize;
-use crate::node::{LogDir, Node, TopicEntry};
+use crate::node::{Node, TopicEntry};
 use crate::partitions::replication::unwritable::report_lost;
 use crate::partitions::{Partitions, sizes};
 
@@ -35,14 +36,6 @@ pub(super) struct Unreported {
     deferred: Vec<PartitionKey>,
 }
 
-/// The other replicas of the partitions that an emptied replica may have to lead.
-#[derive(Default)]
-pub(super) struct OtherReplicas {
-    /// The brokers that have reported an empty log, and the partition epoch in which they were queried.
-    empty: Map<PartitionKey, (i32, Vec<BrokerId>)>,
-    queries: Vec<SizeQuery>,
-}
-
 /// A query for the size of another broker's replica.
 #[derive(Clone, Copy)]
 pub struct SizeQuery {
@@ -51,43 +44,24 @@ pub struct SizeQuery {
     partition_epoch: i32,
 }
 
-impl OtherReplicas {
-    pub(super) fn forget(&mut self, key: PartitionKey) {
-        self.empty.remove(&key);
-    }
-
-    /// Whether all have reported an empty log. Queries those that have not.
-    fn are_empty(&mut self, own: BrokerId, key: PartitionKey, image: &topics::Partition) -> bool {
-        let (partition_epoch, empty) = self.empty.entry(key).or_default();
-        if std::mem::replace(partition_epoch, image.partition_epoch) != image.partition_epoch {
-            empty.clear();
-        }
-        let (count, partition_epoch) = (self.queries.len(), image.partition_epoch);
-        let unknown = image.replicas.iter().filter(|id| **id != own && !empty.contains(id));
-        self.queries.extend(unknown.map(|&broker| SizeQuery { broker, key, partition_epoch }));
-        self.queries.len() == count
-    }
-}
-
 impl Partitions {
     /// The queries to send. A query without a result is repeated within a second.
     pub fn take_size_queries(&mut self) -> Vec<SizeQuery> {
-        std::mem::take(&mut self.lifecycle.other_replicas.queries)
+        std::mem::take(&mut self.lifecycle.size_queries)
     }
 
     /// The queried broker has reported a log size of 0.
     pub fn on_empty_replica(&mut self, query: SizeQuery) {
-        if let Some((partition_epoch, empty)) = self.lifecycle.other_replicas.empty.get_mut(&query.key)
-            && *partition_epoch == query.partition_epoch
-        {
-            empty.push(query.broker);
+        let log = self.entries.get_mut(&query.key).and_then(Entry::unopened);
+        if let Some(log) = log.filter(|log| log.empty_replicas.0 == query.partition_epoch) {
+            log.empty_replicas.1.push(query.broker);
         }
     }
 
     /// An emptied replica that has no log yet is described as the empty log that Kafka would have created.
     pub(in crate::partitions) fn emptied_size(&self, key: PartitionKey) -> Option<LogSize> {
         let entry = self.entries.get(&key)?;
-        if !entry.is_emptied || !matches!(entry.state, ReplicaState::Waiting) {
+        if !matches!(entry.state(), ReplicaState::Waiting(log) if log.availability.is_emptied) {
             return None;
         }
         let dir = self.identity.dirs.iter().position(|dir| !dir.is_lost())? as u16;
@@ -129,7 +103,6 @@ impl Partitions {
         if self.lifecycle.unreported.replicas.is_empty() {
             return false;
         }
-        self.entries.entry(key).and_modify(|entry| entry.state = ReplicaState::Waiting);
         self.lifecycle.unreported.deferred.push(key);
         true
     }
@@ -137,7 +110,7 @@ impl Partitions {
     /// Whether log creation must wait until this replica is `LOST`. It must be true only for replicas that
     /// `maybe_withhold` reports, or the wait would never end.
     fn is_unreported(&self, node: &Node, key: PartitionKey) -> bool {
-        let named = self.named_dir(node, key);
+        let named = named_dir(node, key);
         self.identity.dirs.iter().any(|dir| dir.is_blank && !dir.is_lost() && Some(dir.id) == named)
             && is_electable(node, key)
             && node
@@ -145,31 +118,6 @@ impl Partitions {
                 .partition(key.topic, key.partition)
                 .is_some_and(|it| !it.has_leader() && it.replicas.len() > 1)
             && node.topic(key.topic).is_some_and(|topic| !topic.config.unclean_leader_election_enable)
-    }
-
-    /// Whether a replica without a directory at startup has lost it, as opposed to being newly assigned while
-    /// the broker was down.
-    pub(super) fn was_emptied(&self, node: &Node, key: PartitionKey, topic: &str) -> bool {
-        let image = node.image.partition(key.topic, key.partition);
-        if !node.image.metadata_version().has_directory_assignment()
-            || image.is_none_or(|it| it.replicas.len() < 2)
-        {
-            return false;
-        }
-        let had_records = |dir: &LogDir| {
-            let end = dir.high_watermark(topic, key.partition).max(dir.recovery_point(topic, key.partition));
-            end > Some(Offset::ZERO)
-        };
-        match self.named_dir(node, key) {
-            Some(directory::LOST) => true,
-            Some(id) if !directory::is_reserved(id) => self
-                .identity
-                .dirs
-                .iter()
-                .find(|dir| dir.id == id)
-                .is_none_or(|dir| dir.is_blank || had_records(dir)),
-            _ => false,
-        }
     }
 
     /// Puts off creating the log of an emptied replica while it could be elected. Returns whether it did.
@@ -181,29 +129,27 @@ impl Partitions {
         topic: &TopicEntry,
         effects: &mut Effects,
     ) -> bool {
-        let Some(entry) = self.entries.get_mut(&key).filter(|entry| entry.is_emptied) else { return false };
+        let log = self.entries.get_mut(&key).and_then(Entry::unopened);
+        let Some(log) = log.filter(|log| log.availability.is_emptied) else { return false };
         let Some(image) = node.image.partition(key.topic, key.partition) else { return false };
-        let (own, others) = (self.identity.id, &mut self.lifecycle.other_replicas);
+        let (own, queries) = (self.identity.id, &mut self.lifecycle.size_queries);
         let is_lost = image.directory_of(own) == Some(directory::LOST);
         if image.has_leader() && image.leader != own {
-            entry.is_emptied = image.isr.contains(&own) || image.elr.contains(&own);
-            others.forget(key);
-            if is_lost || !entry.is_emptied {
+            log.availability.is_emptied = image.isr.contains(&own) || image.elr.contains(&own);
+            if is_lost || !log.availability.is_emptied {
                 return false;
             }
-        } else if is_last_resort(node, key, image, topic, others) {
-            entry.is_emptied = false;
-            others.forget(key);
+        } else if is_last_resort(node, key, image, topic, log, queries) {
+            log.availability.is_emptied = false;
             return false;
         }
-        if !others.queries.is_empty() {
+        if !queries.is_empty() {
             self.replication.dirty.push(key);
         }
-        entry.state = ReplicaState::Waiting;
         let dir = self.identity.dirs.iter().position(|dir| !dir.is_lost()).unwrap_or_default() as u16;
-        self.lifecycle.unavailable.insert(key, (dir, "its log is gone, and no other replica leads".into()));
+        log.availability.offline = Some((dir, "its log is gone, and no other replica leads".into()));
         if is_lost {
-            self.settle(key);
+            self.end_waits(key, ErrorCode::NotLeaderOrFollower);
             self.maybe_report_opened(node);
         } else {
             report_lost(node, key);
@@ -216,20 +162,23 @@ impl Partitions {
     /// Whether an emptied replica that is catching up has to stay `LOST`: it was eligible when its broker
     /// stopped, and still is. A replica that was taken offline stays `LOST` too.
     pub(super) fn must_stay_lost(&mut self, node: &Node, key: PartitionKey) -> bool {
-        let Some(entry) = self.entries.get_mut(&key) else { return false };
+        let is_open = self.get(key).is_some();
+        let Some(it) = self.entries.get_mut(&key).and_then(Entry::availability_mut) else { return false };
         let image = node.image.partition(key.topic, key.partition);
-        entry.is_emptied &= image.is_some_and(|image| image.elr.contains(&self.identity.id));
-        entry.is_emptied || (entry.open().is_some() && self.is_unavailable(key))
+        it.is_emptied &= image.is_some_and(|image| image.elr.contains(&self.identity.id));
+        it.is_emptied || (is_open && it.offline.is_some())
     }
 }
 
-/// Whether this broker's emptied replica is to lead a partition that has no other leader.
+/// Whether this broker's emptied replica is to lead a partition that has no other leader. Queries the other
+/// replicas that have not reported an empty log.
 fn is_last_resort(
     node: &Node,
     key: PartitionKey,
     image: &topics::Partition,
     topic: &TopicEntry,
-    others: &mut OtherReplicas,
+    log: &mut Unopened,
+    queries: &mut Vec<SizeQuery>,
 ) -> bool {
     let own = node.identity.id;
     if topic.config.unclean_leader_election_enable {
@@ -237,7 +186,14 @@ fn is_last_resort(
     }
     // Another replica may have created its empty log while this broker seemed to lead, and waits no longer.
     let is_lost = |id: &BrokerId| image.directory_of(*id) == Some(directory::LOST);
-    image.replicas.iter().all(|id| is_lost(id) || is_online(node, image, *id))
-        && is_lost(&own)
-        && others.are_empty(own, key, image)
+    if !is_lost(&own) || !image.replicas.iter().all(|id| is_lost(id) || is_online(node, image, *id)) {
+        return false;
+    }
+    let (count, partition_epoch) = (queries.len(), image.partition_epoch);
+    if log.empty_replicas.0 != partition_epoch {
+        log.empty_replicas = (partition_epoch, Vec::new());
+    }
+    let unknown = image.replicas.iter().filter(|id| **id != own && !log.empty_replicas.1.contains(id));
+    queries.extend(unknown.map(|&broker| SizeQuery { broker, key, partition_epoch }));
+    queries.len() == count
 }

@@ -2,10 +2,17 @@
 //! towards it.
 //!
 //! ```text
-//! Waiting -> Opening -> Open -> Leaving -> (gone)      the topic is deleted, or the replica reassigned
-//!    ^          |         `---> Closing -> (gone)      a clean stop
-//!    `----------'  no space yet, or the name is still another topic's
+//!         --Attempt-->                        --Truncate-->
+//! Waiting <---Retry--- Opening --Open--> Open <---Reopen--- Truncating
+//!    |                    |               `--Close--> Closing   |
+//!    `--------------------+--Fail--> Offline <--Fail------------'
+//!
+//! every other state --Leave--> Leaving                      the topic is deleted, or the replica reassigned
+//! Waiting, Offline, Closing, Leaving --Remove--> (gone)     a later assignment gets a new entry
 //! ```
+//!
+//! Each state owns its data (`state`), and only [`Partitions::transition`] changes it. `Opening`,
+//! `Truncating` and `Closing` have a job in flight, and look at the assignment again when it completes.
 //!
 //! Invariants:
 //! - A partition serves no request before its log is open.
@@ -17,35 +24,38 @@ mod bundle;
 mod closing;
 mod creation;
 mod deleted;
+mod directory;
 mod early;
 pub mod emptied;
 mod opening;
+mod origin;
 mod removal;
+pub mod state;
 mod strays;
 mod unavailable;
 
 use std::collections::VecDeque;
-use std::path::PathBuf;
 use std::sync::Arc;
 
-use metadata::topics::{self, directory};
-use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Now, PartitionIndex};
+use metadata::topics;
+use metadata::topics::directory::{LOST, is_reserved};
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Now, PartitionIndex, Uuid};
 use storage::names::DirName;
 
 use crate::health::replica::is_online;
 use crate::messages::effect::Effects;
-use crate::messages::ids::{CoreId, PartitionKey};
+use crate::messages::ids::{CoreId, PartitionKey, Requester};
 use crate::messages::mesh::{Mesh, MetadataUpdate};
 use crate::messages::partition::{PartitionChange, ShardResponse};
-use crate::node::found::FoundDir;
 use crate::node::{Node, TopicEntry};
 use crate::partitions::Partitions;
 use crate::partitions::assignment::Assignment;
+use crate::partitions::events::{log_configs, log_deleted};
 use crate::partitions::maintenance::Schedule;
-use crate::partitions::maintenance::cleaner::Cleaner;
 use crate::partitions::maintenance::moves::Moves;
 use crate::partitions::partition::{Partition, Role};
 use deleted::Deleted;
+use state::{Entry, ReplicaState, Transition, Unopened};
 
 /// The state of opening, closing and deleting a shard's logs.
 #[derive(Default)]
@@ -55,74 +65,11 @@ pub(super) struct Lifecycle {
     pub leaving: Vec<PartitionKey>,
     /// Deleted partitions whose directories still exist.
     deleted: Map<PartitionKey, Deleted>,
-    early: early::Early,
     unreported: emptied::Unreported,
-    other_replicas: emptied::OtherReplicas,
-    unavailable: unavailable::Unavailable,
+    /// Queries for the other replicas of emptied ones, to be sent at the end of the pass.
+    size_queries: Vec<emptied::SizeQuery>,
     /// Stray directories and future replicas without a move that are being renamed.
     strays_in_flight: u32,
-}
-
-/// A local replica, from its assignment until its last operation has completed.
-pub struct Entry {
-    /// The name is still needed after the topic is deleted.
-    pub topic: Arc<str>,
-    pub state: ReplicaState,
-    /// Operations that have not ended.
-    pub in_flight: u32,
-    /// The node is not ready until this log has opened or failed to open.
-    pub is_awaited: bool,
-    /// The directory with this partition's name that was found at startup.
-    pub found: Option<FoundDir>,
-    /// A future replica was found at startup, and its move is not resumed yet.
-    pub has_future: bool,
-    /// The log dir in which the broker's `ReplicaCounts` has this replica.
-    pub counted_dir: Option<u16>,
-    /// The quick open has failed, so the log needs a closer check.
-    pub is_suspect: bool,
-    /// Its log was gone at the start, and the controller may still elect it (`emptied`).
-    pub is_emptied: bool,
-    /// Consecutive attempts that failed for lack of space or because the directory was blocked.
-    pub tries_count: u8,
-}
-
-pub enum ReplicaState {
-    /// The log is queued for opening.
-    Waiting,
-    /// A job recovers or creates the log.
-    Opening,
-    Open(Box<Partition>),
-    /// The log is being truncated (`truncation`), and reopens afterwards.
-    Truncating(Box<Partition>),
-    /// The log could not be opened, and its log dir is offline.
-    Offline,
-    /// The log is being closed for shutdown.
-    Closing(Box<Partition>),
-    /// The replica is no longer assigned here. Its directory is renamed once no operation is in flight.
-    Leaving(PathBuf),
-}
-
-impl Entry {
-    /// Whether a log that is not open yet has no directory, and no attempt to create one has failed.
-    pub(super) fn is_new(&self) -> bool {
-        self.found.is_none() && self.tries_count == 0
-    }
-
-    /// The partition, if it serves requests. No operation may start on a log that is closing.
-    pub fn open(&mut self) -> Option<&mut Partition> {
-        match &mut self.state {
-            ReplicaState::Open(partition) => Some(partition),
-            _ => None,
-        }
-    }
-
-    /// The partition, also while its log is being truncated.
-    pub(super) fn partition(&mut self) -> Option<&mut Partition> {
-        match &mut self.state {
-            ReplicaState::Open(partition) | ReplicaState::Truncating(partition) => Some(partition),
-            _ => None,
-        }
-    }
 }
 
 /// The queue of logs to open or close.
@@ -133,7 +80,7 @@ pub(super) struct Queue {
     /// The number of bundles in flight.
     pub in_flight: usize,
     /// Partitions of the first metadata that are still awaited.
-    awaited: u32,
+    pub awaited: u32,
     first_count: u32,
     pub stage: Stage,
 }
@@ -158,7 +105,7 @@ impl Partitions {
         let before = Arc::clone(&node.image);
         let changed = node.publish(published);
         if self.core == CoreId(0) && self.lifecycle.queue.stage != Stage::Blank {
-            crate::partitions::events::log_configs(now.mono, node, &before, &published.delta, effects);
+            log_configs(now.mono, node, &before, &published.delta, effects);
         }
         if !Arc::ptr_eq(&layers, &node.layers) {
             self.replication.throttles.configure(now.mono, node);
@@ -184,13 +131,7 @@ impl Partitions {
                     (true, false) => self.enter(key, Arc::clone(&topic.topic.name)),
                     (true, true) => self.apply_role(now, node, key, effects),
                     (false, true) => {
-                        crate::partitions::events::log_deleted(
-                            now.mono,
-                            node,
-                            &topic.topic.name,
-                            key,
-                            effects,
-                        );
+                        log_deleted(now.mono, node, &topic.topic.name, key, effects);
                         self.leave(node, key, effects);
                     }
                     (false, false) => {}
@@ -261,30 +202,50 @@ impl Partitions {
         let found = &self.identity.found;
         let has_future = is_awaited && found.future_of(key.topic, key.partition).is_some();
         let found = if is_awaited { found.dir_of(&topic, key.partition, key.topic) } else { None };
-        let entry = Entry {
-            topic,
-            state: ReplicaState::Waiting,
-            in_flight: 0,
-            is_awaited,
-            found,
-            has_future,
-            counted_dir: found.map(|copy| copy.dir),
-            is_suspect: false,
-            is_emptied: false,
-            tries_count: 0,
-        };
-        self.entries.insert(key, entry);
+        let log = Unopened { is_awaited, found, has_future, ..Unopened::default() };
+        assert!(self.entries.insert(key, Entry::new(topic, log)).is_none(), "a partition has one entry");
         self.lifecycle.queue.waiting.push_back(key);
     }
 
-    /// Stops counting this partition against the node's readiness.
-    pub(super) fn settle(&mut self, key: PartitionKey) {
-        if let Some(entry) = self.entries.get_mut(&key)
-            && std::mem::take(&mut entry.is_awaited)
+    /// Changes a replica's state. A log that is no longer to be opened gives up what it was kept for.
+    pub(super) fn transition(
+        &mut self,
+        node: &Node,
+        key: PartitionKey,
+        transition: Transition,
+        effects: &mut Effects,
+    ) {
+        match transition {
+            Transition::Attempt | Transition::Retry => {}
+            Transition::Fail => self.end_waits(key, ErrorCode::KafkaStorageError),
+            _ => self.end_waits(key, ErrorCode::NotLeaderOrFollower),
+        }
+        let has_future =
+            self.entries.get_mut(&key).and_then(Entry::unopened).is_some_and(|log| log.has_future);
+        if has_future
+            && matches!(transition, Transition::Leave(_) | Transition::Remove)
+            && !is_wanted(node, key)
         {
+            self.delete_found_future(node, key, effects);
+        }
+        if !self.entries.get_mut(&key).expect("only a replica has a state").apply(transition) {
+            self.entries.remove(&key);
+        }
+    }
+
+    /// The data of a replica whose log has not been opened.
+    fn unopened(&mut self, key: PartitionKey) -> &mut Unopened {
+        self.entries.get_mut(&key).and_then(Entry::unopened).expect("the log has not been opened")
+    }
+
+    /// Neither the node's readiness nor any request waits for this log any longer.
+    fn end_waits(&mut self, key: PartitionKey, error: ErrorCode) {
+        let Some(log) = self.entries.get_mut(&key).and_then(Entry::unopened) else { return };
+        if std::mem::take(&mut log.is_awaited) {
             self.lifecycle.queue.awaited -= 1;
             self.identity.shared.recovery.on_log_opened();
         }
+        self.reject_early(key, error);
     }
 
     /// Notifies the broker lifecycle, once, that all logs of the first metadata image are open.
@@ -324,12 +285,8 @@ impl Partitions {
         if partition.isr.pending().is_some_and(|pending| pending.partition_epoch < image.partition_epoch) {
             partition.log_isr_change(node, &image.isr, effects);
         }
-        partition.isr.publish(
-            now.mono,
-            own,
-            &image,
-            (leads && !is_same).then(|| partition.log.planned_end()),
-        );
+        let epoch_start = (leads && !is_same).then(|| partition.log.planned_end());
+        partition.isr.publish(now.mono, own, &image, epoch_start);
         if partition.assignment.replica_count > 1 {
             partition.log.allow_rewinds();
         }
@@ -355,59 +312,51 @@ impl Partitions {
 
     /// Starts to remove a replica that is no longer assigned to this broker.
     pub(super) fn leave(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        self.replication.dirty.push(key);
-        self.settle(key);
-        self.fail_unverified(key, ErrorCode::NotLeaderOrFollower);
-        self.reject_early(key, ErrorCode::NotLeaderOrFollower);
-        Cleaner::forget_cleaning(self, node, Some(key), effects);
-        Moves::forget_move(self, node, key, effects);
-        self.scrubber.forget(key);
-        self.recheck_holes(node, key);
-        self.replication.unwritable.forget(key);
-        self.lifecycle.other_replicas.forget(key);
-        self.lifecycle.unavailable.remove(&key);
+        self.end_background_work(node, key, effects);
         self.count_in(key, None);
-        self.delete_found_future(node, key, effects);
         let Some(entry) = self.entries.get_mut(&key) else { return };
-        let path = match &mut entry.state {
-            ReplicaState::Open(partition) => {
-                let kafka = &self.identity.shared.kafka_followers;
-                partition.hold_produces(ErrorCode::NotLeaderOrFollower, kafka, &mut self.replication.held);
-                partition.become_role(
-                    Role::Follower(BrokerId::NONE, LeaderEpoch::NONE),
-                    &mut self.responses,
-                    &mut self.fired,
-                );
+        let topic = Arc::clone(&entry.topic);
+        let path = match entry.state() {
+            ReplicaState::Open(_) => {
+                let partition = self.end_role(key);
                 partition.log.mark_deleted();
-                self.lifecycle.deleted.insert(key, Deleted::of(&partition.log));
-                partition.log.dir().to_path_buf()
+                let (path, deleted) = (partition.log.dir().to_path_buf(), Deleted::of(&partition.log));
+                self.lifecycle.deleted.insert(key, deleted);
+                path
             }
-            ReplicaState::Waiting | ReplicaState::Offline => {
-                // This run has not opened the log, so only a directory from an earlier run needs removal.
-                let own = entry.found.filter(|copy| copy.may_be_of(key.topic) && !copy.is_blank);
-                let Some(dir_index) = own.map(|copy| copy.dir) else {
+            // The future replica of a failed truncation is still being deleted.
+            ReplicaState::Offline(_) if entry.in_flight > 0 => return,
+            // This run has not opened the log, so only a directory from an earlier run needs removal.
+            ReplicaState::Waiting(log) | ReplicaState::Offline(log) => match log.found {
+                Some(copy) if copy.is_log_of(key.topic) => self.identity.dirs[usize::from(copy.dir)]
+                    .path
+                    .join(DirName::current(&topic, key.partition)),
+                found => {
                     // Opening would have renamed this stray directory. It must not block the next topic of
                     // that name.
-                    if let Some(Entry { topic, found: Some(copy), state: ReplicaState::Waiting, .. }) =
-                        self.entries.remove(&key)
-                    {
-                        self.clear_stray(node, &topic, key.partition, copy, effects);
-                    }
-                    return;
-                };
-                self.identity.dirs[usize::from(dir_index)]
-                    .path
-                    .join(DirName::current(&entry.topic, key.partition))
-            }
-            // The assignment is checked again when the job completes.
-            ReplicaState::Opening
-            | ReplicaState::Truncating(_)
-            | ReplicaState::Closing(_)
-            | ReplicaState::Leaving(_) => return,
+                    let stray = found.filter(|_| matches!(entry.state(), ReplicaState::Waiting(_)));
+                    self.transition(node, key, Transition::Remove, effects);
+                    return stray
+                        .into_iter()
+                        .for_each(|it| self.clear_stray(node, &topic, key.partition, it, effects));
+                }
+            },
+            ReplicaState::Opening(_) => return self.end_waits(key, ErrorCode::NotLeaderOrFollower),
+            ReplicaState::Truncating(..) | ReplicaState::Closing(_) | ReplicaState::Leaving(..) => return,
         };
-        entry.state = ReplicaState::Leaving(path);
+        self.transition(node, key, Transition::Leave(path), effects);
         self.cancel_retries(node, key);
         self.step(node, key, effects);
+    }
+
+    /// Ends the role of an open log that is about to be closed or deleted.
+    fn end_role(&mut self, key: PartitionKey) -> &mut Partition {
+        let partition = self.entries.get_mut(&key).and_then(Entry::open).expect("the log is open");
+        let kafka = &self.identity.shared.kafka_followers;
+        partition.hold_produces(ErrorCode::NotLeaderOrFollower, kafka, &mut self.replication.held);
+        let no_leader = Role::Follower(BrokerId::NONE, LeaderEpoch::NONE);
+        partition.become_role(no_leader, &mut self.responses, &mut self.fired);
+        partition
     }
 
     /// Takes the partition's next step after an operation has completed or its assignment has changed.
@@ -420,21 +369,22 @@ impl Partitions {
         if entry.in_flight > 0 {
             return;
         }
-        match &entry.state {
-            ReplicaState::Leaving(path) => {
+        match entry.state() {
+            ReplicaState::Leaving(path, _) => {
                 let (path, topic) = (path.clone(), Arc::clone(&entry.topic));
                 match self.dir_of(&path) {
                     Some(dir_index) => self.forget(node, key, dir_index, &topic),
                     None => self.lifecycle.leaving.push(key),
                 }
             }
-            ReplicaState::Open(_) | ReplicaState::Waiting | ReplicaState::Offline
+            ReplicaState::Offline(_) if !is_wanted(node, key) => self.leave(node, key, effects),
+            ReplicaState::Open(_) | ReplicaState::Waiting(_) | ReplicaState::Offline(_)
                 if self.lifecycle.queue.stage == Stage::Closing =>
             {
                 self.lifecycle.queue.waiting.push_back(key);
                 self.close_next(node, effects);
             }
-            ReplicaState::Open(partition) | ReplicaState::Truncating(partition)
+            ReplicaState::Open(partition) | ReplicaState::Truncating(partition, _)
                 if partition.following.truncation.is_some() =>
             {
                 self.replication.pending_truncations.push(key);
@@ -457,11 +407,7 @@ impl Partitions {
     }
 
     /// Subscribes to a partition's changes, and returns its current state.
-    pub(super) fn subscribe(
-        &mut self,
-        requester: crate::messages::ids::Requester,
-        key: PartitionKey,
-    ) -> ShardResponse {
+    pub(super) fn subscribe(&mut self, requester: Requester, key: PartitionKey) -> ShardResponse {
         let subscribers = self.subscribers.entry(key).or_default();
         subscribers.push(requester);
         let subscribers = subscribers.clone();
@@ -490,6 +436,16 @@ pub(super) fn is_electable(node: &Node, key: PartitionKey) -> bool {
     })
 }
 
+/// The log dir that the metadata names for this broker's replica.
+pub(super) fn named_dir(node: &Node, key: PartitionKey) -> Option<Uuid> {
+    node.image.partition(key.topic, key.partition)?.directory_of(node.identity.id)
+}
+
+/// The assigned log dir, if this node does not have it.
+fn absent_dir(node: &Node, key: PartitionKey) -> Option<Uuid> {
+    named_dir(node, key).filter(|id| !is_reserved(*id) && node.identity.dirs.iter().all(|dir| dir.id != *id))
+}
+
 /// Whether a partition may lack a leader only because this broker's replica was `LOST`. Kafka's controller
 /// bases the election on the directory assignments from before an AssignReplicasToDirs, so that request has
 /// to be sent twice. An image may skip the `LOST` state.
@@ -500,7 +456,7 @@ fn needs_election(
     after: Option<&topics::Partition>,
 ) -> bool {
     let own = node.identity.id;
-    let is_lost = |partition: &topics::Partition| partition.directory_of(own) == Some(directory::LOST);
+    let is_lost = |partition: &topics::Partition| partition.directory_of(own) == Some(LOST);
     let Some(after) = after.filter(|after| !is_lost(after) && !after.has_leader()) else { return false };
     before.is_some_and(is_lost)
         || (node.image.metadata_version().has_directory_assignment()

@@ -5,36 +5,29 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use protocol::{Now, Uuid};
+use storage::Disk;
 use storage::jobs::{dir, perform};
 use storage::names::{DirKind, DirName};
 
-use super::bundle::Bundle;
-use super::deleted::delay_ms;
-use super::{ReplicaState, Stage, is_wanted};
+use super::bundle::Bundles;
+use super::state::{ReplicaState, Transition};
+use super::{Stage, is_wanted};
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::io::{IoFailure, IoResult, Shortage, io_result};
-use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::job::JobResult;
 use crate::messages::log::Level;
-use crate::messages::mesh::Mesh;
 use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::partitions::maintenance::moves::Moves;
-use crate::partitions::maintenance::retention::{Removal, Retention};
+use crate::partitions::maintenance::retention::Retention;
 use crate::partitions::{Operation, Partitions};
 
 /// The first backoff for a blocked directory. It doubles up to a second.
 const FIRST_RETRY_MS: i64 = 10;
 /// A warning is logged after this many attempts.
 const SILENT_COUNT: u8 = 7;
-
-/// A directory to rename for deletion.
-struct Leaving {
-    path: PathBuf,
-    to: String,
-    topic: Uuid,
-}
 
 impl Partitions {
     /// Removes a partition from the checkpoint files. They are keyed by name, so the name is freed only
@@ -49,7 +42,7 @@ impl Partitions {
         } else {
             self.lifecycle.leaving.push(key);
         }
-        node.send(self.identity.dir_owner(dir_index), Mesh::CheckpointRequest(Box::new(entries)));
+        entries.send(node);
     }
 
     /// Continues the operation that waited for a checkpoint write, which may have failed.
@@ -75,13 +68,8 @@ impl Partitions {
             }
             Some((key, Operation::Truncate)) if !is_durable && self.may_truncate_again(node, key) => {
                 self.on_unwritable(now, node, key, 0, IoFailure::Full(Shortage::Space), effects);
-                self.retry_with_backoff(
-                    now,
-                    node,
-                    key,
-                    "failed to write checkpoints before truncation; retrying",
-                    effects,
-                );
+                let what = "failed to write checkpoints before truncation; retrying";
+                self.retry_with_backoff(now, node, key, what, effects);
             }
             Some((key, Operation::Truncate)) => self.reopen(now, node, key, effects),
             Some((key, _)) => self.lifecycle.leaving.push(key),
@@ -91,53 +79,18 @@ impl Partitions {
 
     /// At the end of a pass, renames the directories of removed replicas that have no operation in flight.
     pub(in crate::partitions) fn rename_leaving(&mut self, node: &mut Node, effects: &mut Effects) {
-        let mut bundles: Vec<Bundle<Leaving>> = Vec::new();
+        let mut bundles = Bundles::new(rename_all, JobResult::DirsRenamed);
         for key in std::mem::take(&mut self.lifecycle.leaving) {
             let Some(entry) = self.entries.get(&key).filter(|entry| entry.in_flight == 0) else { continue };
-            let ReplicaState::Leaving(path) = &entry.state else { continue };
-            let (path, topic) = (path.clone(), entry.topic.clone());
-            let to = DirName::marked(&topic, key.partition, self.random(), DirKind::Delete);
-            let dir_index = usize::from(self.dir_of(&path).unwrap_or_default());
-            let token = self.begin(node, key, Operation::Rename(path.with_file_name(&to)));
-            bundles.resize_with(self.identity.dirs.len(), Bundle::default);
-            bundles[dir_index].push(token, Leaving { path, to, topic: key.topic });
-            if bundles[dir_index].is_full() {
-                self.rename(dir_index, &mut bundles[dir_index], effects);
-            }
+            let ReplicaState::Leaving(path, _) = entry.state() else { continue };
+            let (path, topic) = (path.clone(), Arc::clone(&entry.topic));
+            let to =
+                path.with_file_name(DirName::marked(&topic, key.partition, self.random(), DirKind::Delete));
+            let dir = Some(self.dir_of(&path).unwrap_or_default());
+            let token = self.begin(node, key, Operation::Rename(to.clone()));
+            bundles.push(&mut self.lifecycle.queue, dir, (token, (path, to, key.topic)), effects);
         }
-        for (dir_index, bundle) in bundles.iter_mut().enumerate() {
-            self.rename(dir_index, bundle, effects);
-        }
-    }
-
-    fn rename(&mut self, dir_index: usize, bundle: &mut Bundle<Leaving>, effects: &mut Effects) {
-        let root = self.identity.dirs[dir_index].path.clone();
-        let rename = move |disk: &dyn storage::Disk, leaving: Vec<Leaving>| {
-            let rename = |Leaving { path, to, topic }: Leaving| {
-                // A directory with another topic id is not this partition's.
-                if !dir::is_of(disk, &path, topic)? {
-                    return Ok(());
-                }
-                // The index files are created only so that Kafka logs no error if it starts on this log dir.
-                // Failures are ignored: a full disk must not block a topic's deletion.
-                let _ = dir::create_missing_indexes(disk, &path);
-                perform::rename_with_reserve(disk, &path, &root.join(to))
-            };
-            let renamed: Vec<IoResult<()>> = leaving.into_iter().map(|one| io_result(rename(one))).collect();
-            let synced = match io_result(disk.sync_dir(&root)) {
-                // The renames have taken effect anyway.
-                Err(IoFailure::Full(_)) => Ok(()),
-                synced => synced,
-            };
-            renamed.into_iter().map(|renamed| renamed.and(synced)).collect()
-        };
-        bundle.submit(
-            &mut self.lifecycle.queue,
-            Some(dir_index as u16),
-            effects,
-            rename,
-            JobResult::DirsRenamed,
-        );
+        bundles.submit(&mut self.lifecycle.queue, effects);
     }
 
     pub fn on_dirs_renamed(
@@ -163,38 +116,13 @@ impl Partitions {
                 }
                 Ok(()) => self.keep_deleted(now, node, key, to),
             }
-            let Some(entry) = self.entries.remove(&key) else { continue };
+            let topic = Arc::clone(&self.entries[&key].topic);
+            self.transition(node, key, Transition::Remove, effects);
             if is_wanted(node, key) {
-                self.enter(key, entry.topic);
+                self.enter(key, topic);
             }
         }
         self.next_bundle(now, node, effects);
-    }
-
-    /// Deletes the future replica of a partition that is removed before its move is resumed. One that may be
-    /// the only copy stays, since the topic can be restored. A log that is being opened may yet be kept.
-    pub(super) fn delete_found_future(&mut self, node: &Node, key: PartitionKey, effects: &mut Effects) {
-        let Some(entry) = self.entries.get_mut(&key) else { return };
-        if matches!(entry.state, ReplicaState::Opening) || !std::mem::take(&mut entry.has_future) {
-            return;
-        }
-        let topic = Arc::clone(&entry.topic);
-        let future = self.identity.found.spare_future_of(&topic, key);
-        let Some(&(dir_index, ref name)) = future.filter(|it| !node.dirs.is_failed(it.0)) else { return };
-        let path = self.identity.dirs[usize::from(dir_index)].path.join(name);
-        let to = DirName::marked(&topic, key.partition, self.random(), DirKind::Delete);
-        self.lifecycle.strays_in_flight += 1;
-        effects.dir_job(JobQueue::File, Some(dir_index), move |disk| {
-            JobResult::FutureRenamed(io_result(dir::rename_partition(disk, &path, &to)))
-        });
-    }
-
-    /// If the rename has failed, the next startup makes the future replica a stray.
-    pub fn on_future_renamed(&mut self, now: Now, node: &mut Node, renamed: IoResult<PathBuf>) {
-        if let Ok(path) = renamed {
-            self.retention.remove_later(now, node, delay_ms(node), Removal::Dir(path));
-        }
-        self.on_stray_renamed(node);
     }
 
     /// Schedules a retry of blocked work on a partition's directory, and logs `what` if the failure persists.
@@ -207,10 +135,11 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         let Some(entry) = self.entries.get_mut(&key) else { return };
-        let wait_ms = (FIRST_RETRY_MS << entry.tries_count).min(1_000);
-        if entry.tries_count < SILENT_COUNT {
-            entry.tries_count += 1;
-            if entry.tries_count == SILENT_COUNT {
+        let tries_count = entry.tries_count();
+        let wait_ms = (FIRST_RETRY_MS << *tries_count).min(1_000);
+        if *tries_count < SILENT_COUNT {
+            *tries_count += 1;
+            if *tries_count == SILENT_COUNT {
                 let name = DirName::current(&entry.topic, key.partition);
                 effects.log(Level::Warn, what, vec![("partition", name)]);
             }
@@ -221,10 +150,26 @@ impl Partitions {
     /// The log dir that contains a partition directory.
     #[must_use]
     pub fn dir_of(&self, path: &std::path::Path) -> Option<u16> {
-        self.identity
-            .dirs
-            .iter()
-            .position(|dir| path.parent() == Some(&dir.path))
-            .map(|dir_index| dir_index as u16)
+        (0..).zip(&self.identity.dirs).find(|(_, dir)| path.parent() == Some(&dir.path)).map(|it| it.0)
     }
+}
+
+/// Gives each directory of one log dir its new path, unless it has another topic's id.
+fn rename_all(disk: &dyn Disk, leaving: Vec<(PathBuf, PathBuf, Uuid)>) -> Vec<IoResult<()>> {
+    let rename = |(path, to, topic): &(PathBuf, PathBuf, Uuid)| {
+        if !dir::is_of(disk, path, *topic)? {
+            return Ok(());
+        }
+        // The index files are created only so that Kafka logs no error if it starts on this log dir. Failures
+        // are ignored: a full disk must not block a topic's deletion.
+        let _ = dir::create_missing_indexes(disk, path);
+        perform::rename_with_reserve(disk, path, to)
+    };
+    let renamed: Vec<IoResult<()>> = leaving.iter().map(|one| io_result(rename(one))).collect();
+    let synced = match io_result(disk.sync_dir(leaving[0].0.parent().expect("it is in a log dir"))) {
+        // The renames have taken effect anyway.
+        Err(IoFailure::Full(_)) => Ok(()),
+        synced => synced,
+    };
+    renamed.into_iter().map(|renamed| renamed.and(synced)).collect()
 }

@@ -1,23 +1,25 @@
 //! Stray directories: found at the start, and not assigned to this broker by the metadata. They are renamed,
-//! and deleted only on request (`api/alter_replica_log_dirs.rs`).
+//! and deleted only on request (`api/alter_replica_log_dirs.rs`). The future replica of a removed partition
+//! is renamed in the same way, but for deletion.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use metadata::topics::Topic;
-use protocol::PartitionIndex;
-use storage::Disk;
+use protocol::{Now, PartitionIndex, Uuid};
 use storage::jobs::dir;
 use storage::names::{self, DirKind, DirName};
 
+use super::deleted::delay_ms;
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
-use crate::messages::io::io_result;
+use crate::messages::ids::PartitionKey;
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
-use crate::messages::mesh::Mesh;
 use crate::node::Node;
 use crate::node::found::FoundDir;
 use crate::partitions::Partitions;
+use crate::partitions::maintenance::retention::Removal;
 
 impl Partitions {
     /// Renames as stray the directories of partitions that are not assigned to this broker.
@@ -45,13 +47,8 @@ impl Partitions {
                 continue;
             }
             if let Some(kept) = DirName::parse(name) {
-                let path = identity.dirs[usize::from(*dir_index)].path.join(name);
                 let stray = DirName::marked(&kept.topic, index, self.random(), DirKind::Stray);
-                self.lifecycle.strays_in_flight += 1;
-                let set_aside = move |disk: &dyn Disk| dir::rename_partition(disk, &path, &stray).map(drop);
-                effects.dir_job(JobQueue::File, Some(*dir_index), move |disk| {
-                    JobResult::SetAside(io_result(set_aside(disk)))
-                });
+                self.set_aside(*dir_index, name, stray, None, effects);
             }
         }
     }
@@ -68,24 +65,42 @@ impl Partitions {
         let name = DirName::current(topic, index);
         let what = "partition is not assigned to this broker; renaming its directory as stray";
         effects.log(Level::Warn, what, vec![("partition", name.clone())]);
-        let path = self.identity.dirs[usize::from(copy.dir)].path.join(name);
         let stray = DirName::marked(topic, index, self.random(), DirKind::Stray);
-        self.lifecycle.strays_in_flight += 1;
-        let set_aside = move |disk: &dyn Disk| match dir::topic_of(disk, &path) {
-            // The directory was already renamed, and a newer topic has the name.
-            Ok(stored_id) if copy.topic.is_some() && stored_id != copy.topic => Ok(()),
-            _ => dir::rename_partition(disk, &path, &stray).map(drop),
-        };
-        effects.dir_job(JobQueue::File, Some(copy.dir), move |disk| {
-            JobResult::SetAside(io_result(set_aside(disk)))
-        });
+        self.set_aside(copy.dir, &name, stray, copy.topic, effects);
         let mut entries = CheckpointEntries::of(copy.dir);
         entries.remove(&Arc::from(topic), index);
-        node.send(self.identity.dir_owner(copy.dir), Mesh::CheckpointRequest(Box::new(entries)));
+        entries.send(node);
     }
 
-    /// Handles the completed rename of a stray directory.
-    pub fn on_stray_renamed(&mut self, node: &mut Node) {
+    /// Deletes the future replica of a partition that is removed before its move is resumed. One that may be
+    /// the only copy stays, since the topic can be restored.
+    pub(super) fn delete_found_future(&mut self, node: &Node, key: PartitionKey, effects: &mut Effects) {
+        let topic = Arc::clone(&self.entries[&key].topic);
+        let future = node.identity.found.spare_future_of(&topic, key);
+        if let Some((dir, name)) = future.filter(|it| !node.dirs.is_failed(it.0)) {
+            let to = DirName::marked(&topic, key.partition, self.random(), DirKind::Delete);
+            self.set_aside(*dir, name, to, None, effects);
+        }
+    }
+
+    /// Renames a directory, unless it no longer has the topic id `id`: then a newer topic has the name.
+    fn set_aside(&mut self, dir: u16, name: &str, to: String, id: Option<Uuid>, effects: &mut Effects) {
+        let path = self.identity.dirs[usize::from(dir)].path.join(name);
+        self.lifecycle.strays_in_flight += 1;
+        effects.dir_job(JobQueue::File, Some(dir), move |disk| {
+            let is_renamed = id.is_some() && dir::topic_of(disk, &path).is_ok_and(|stored| stored != id);
+            let renamed = (!is_renamed).then(|| dir::rename_partition(disk, &path, &to).ok()).flatten();
+            JobResult::SetAside(
+                renamed.filter(|_| DirName::parse(&to).is_some_and(|it| it.kind == DirKind::Delete)),
+            )
+        });
+    }
+
+    /// If the rename has failed, the next startup finds the directory again.
+    pub fn on_set_aside(&mut self, now: Now, node: &mut Node, deleted: Option<PathBuf>) {
+        if let Some(path) = deleted {
+            self.retention.remove_later(now, node, delay_ms(node), Removal::Dir(path));
+        }
         self.lifecycle.strays_in_flight -= 1;
         self.maybe_closed(node);
     }

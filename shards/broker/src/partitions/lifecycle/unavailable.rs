@@ -6,43 +6,26 @@
 //! - Its cause is logged, and DescribeLogDirs reports it to `cluster status`.
 //! - No empty log is created in place of a directory that was there at the start and could not be opened.
 
-use std::io::ErrorKind;
-use std::path::Path;
 use std::sync::Arc;
 
 use metadata::topics::directory;
-use protocol::{BrokerId, ErrorCode, Map, Now, Offset};
-use storage::Disk;
-use storage::jobs::dir;
+use protocol::{BrokerId, ErrorCode, Now, Offset};
 use storage::names::DirName;
 
-use super::{Entry, ReplicaState, is_electable, is_wanted};
+use super::state::{Entry, Transition};
+use super::{absent_dir, is_electable, is_wanted};
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::messages::io::IoFailure;
 use crate::messages::job::Occupant;
 use crate::messages::log::Level;
 use crate::messages::partition::LogSize;
-use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::partitions::partition::Role;
 use crate::partitions::replication::unwritable::report_lost;
 use crate::partitions::{Partitions, sizes};
 
-/// The back-off for a log that cannot be opened until an operator acts.
 const RETRY_MS: i64 = 5_000;
-
-/// The log dir of each unavailable replica, and the cause.
-pub(super) type Unavailable = Map<PartitionKey, (u16, Arc<str>)>;
-
-/// What has the name of a partition directory that could not be created.
-pub(super) fn occupant(disk: &dyn Disk, path: &Path) -> Occupant {
-    match disk.list(path).map_err(|error| error.kind()) {
-        Err(ErrorKind::NotFound) if !disk.is_link(path) => Occupant::Nothing,
-        Err(ErrorKind::NotFound | ErrorKind::NotADirectory) => Occupant::NoDirectory,
-        _ => dir::topic_of(disk, path).ok().flatten().map_or(Occupant::Unknown, Occupant::Topic),
-    }
-}
 
 impl Partitions {
     /// Retries a log whose directory name is taken. Usually a deleted topic is about to free it.
@@ -55,9 +38,8 @@ impl Partitions {
         occupant: Occupant,
         effects: &mut Effects,
     ) {
-        let is_unavailable = self.is_unavailable(key);
-        let Some(entry) = self.entries.get_mut(&key) else { return };
-        entry.state = ReplicaState::Waiting;
+        self.transition(node, key, Transition::Retry, effects);
+        let (is_unavailable, entry) = (self.is_unavailable(key), &self.entries[&key]);
         let cause = match occupant {
             Occupant::Topic(id) => node.topic(id).filter(|other| other.name != entry.topic).map(|other| {
                 format!("topic {} has its directory; the file system may ignore case", other.name)
@@ -80,7 +62,7 @@ impl Partitions {
         }
     }
 
-    /// Lets the node and the other replicas go on without a log that cannot be opened, and retries it.
+    /// Retries a log that cannot be opened until an operator acts.
     pub(super) fn retry_unavailable(
         &mut self,
         now: Now,
@@ -90,13 +72,8 @@ impl Partitions {
         cause: &str,
         effects: &mut Effects,
     ) {
-        let Some(entry) = self.entries.get_mut(&key) else { return };
-        (entry.state, entry.tries_count) = (ReplicaState::Waiting, entry.tries_count.max(1));
         self.log_unavailable(key, dir, cause, "cannot open log; the replica is offline; retrying", effects);
-        self.settle(key);
-        self.reject_early(key, ErrorCode::KafkaStorageError);
-        node.timers.insert(now.mono.after_ms(RETRY_MS), Timer::RetryOpen(key));
-        self.on_unwritable(now, node, key, 0, IoFailure::NotFound, effects);
+        self.retry_failed(now, node, key, RETRY_MS, IoFailure::NotFound, effects);
     }
 
     /// Takes a replica offline whose files cannot be used any more. The rest of its log dir goes on,
@@ -114,13 +91,8 @@ impl Partitions {
         let (dir, cause) = (partition.dir, format!("its files cannot be opened: {failure}"));
         self.replication.dirty.push(key);
         self.fail_unverified(key, ErrorCode::KafkaStorageError);
-        self.log_unavailable(
-            key,
-            dir,
-            &cause,
-            "cannot use log; the replica is offline until restart",
-            effects,
-        );
+        let message = "cannot use log; the replica is offline until restart";
+        self.log_unavailable(key, dir, &cause, message, effects);
         if node.image.metadata_version().has_directory_assignment() {
             report_lost(node, key);
         } else if node.image.partition(key.topic, key.partition).is_some_and(|it| it.replicas.len() > 1) {
@@ -140,19 +112,16 @@ impl Partitions {
         end: Offset,
         effects: &mut Effects,
     ) -> bool {
-        let (Some(entry), Some(image)) =
-            (self.entries.get_mut(&key), node.image.partition(key.topic, key.partition))
-        else {
-            return false;
-        };
+        let Some(image) = node.image.partition(key.topic, key.partition) else { return false };
+        let was_found = self.unopened(key).found.is_some();
         let (own, log_dir) = (self.identity.id, &self.identity.dirs[usize::from(dir)]);
         let mut electable = image.isr.iter().chain(&image.elr);
         let may_lead = |id: &BrokerId| *id != own && image.directory_of(*id) != Some(directory::LOST);
-        if !log_dir.clean || entry.found.is_none() || !electable.clone().any(may_lead) {
+        if !log_dir.clean || !was_found || !electable.clone().any(may_lead) {
             return false;
         }
         // Neither file has a checksum, so both must agree.
-        let (topic, index) = (&entry.topic, key.partition);
+        let (topic, index) = (&self.entries[&key].topic, key.partition);
         let expected = log_dir.recovery_point(topic, index).min(log_dir.high_watermark(topic, index));
         let Some(expected) = expected.filter(|expected| end < *expected) else { return false };
         if !electable.any(|id| *id == own)
@@ -163,15 +132,15 @@ impl Partitions {
         }
         let is_lost = image.directory_of(own) == Some(directory::LOST);
         if is_lost && image.has_leader() && image.leader != own {
-            entry.is_emptied = true;
+            self.unopened(key).availability.is_emptied = true;
             return false;
         }
-        entry.state = ReplicaState::Waiting;
+        self.transition(node, key, Transition::Retry, effects);
         let cause = format!("its log ends at offset {end}, and ended at {expected} when the broker stopped");
         let message = "log has lost its end; the replica is offline until another one leads";
         self.log_unavailable(key, dir, &cause, message, effects);
         if is_lost {
-            self.settle(key);
+            self.end_waits(key, ErrorCode::NotLeaderOrFollower);
         } else {
             report_lost(node, key);
         }
@@ -191,7 +160,7 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         let image = node.image.partition(key.topic, key.partition).filter(|it| it.replicas.len() > 1);
-        let absent = self.absent_dir(node, key).zip(image);
+        let absent = absent_dir(node, key).zip(image);
         let (Some((absent, image)), Some(partition)) = (absent, self.get(key)) else {
             return self.report_dir(node, key, dir);
         };
@@ -211,13 +180,14 @@ impl Partitions {
     }
 
     pub(in crate::partitions) fn is_unavailable(&self, key: PartitionKey) -> bool {
-        self.lifecycle.unavailable.contains_key(&key)
+        self.entries.get(&key).and_then(Entry::availability).is_some_and(|it| it.offline.is_some())
     }
 
     /// The unavailable replicas, for DescribeLogDirs.
     pub(in crate::partitions) fn unavailable_logs(&self) -> impl Iterator<Item = LogSize> {
-        self.lifecycle.unavailable.iter().filter_map(|(key, (dir, cause))| {
-            let empty = sizes::of_empty(*key, self.entries.get(key)?, *dir);
+        self.entries.iter().filter_map(|(key, entry)| {
+            let (dir, cause) = entry.availability()?.offline.as_ref()?;
+            let empty = sizes::of_empty(*key, entry, *dir);
             Some(LogSize { end: Offset::NONE, unavailable: Some(Arc::clone(cause)), ..empty })
         })
     }
@@ -231,11 +201,9 @@ impl Partitions {
         message: &'static str,
         effects: &mut Effects,
     ) {
-        let before = self.lifecycle.unavailable.insert(key, (dir, cause.into()));
-        if let Some(entry) =
-            self.entries.get(&key).filter(|_| before.is_none_or(|(_, known)| *known != *cause))
-        {
-            let name = DirName::current(&entry.topic, key.partition);
+        let Some(availability) = self.entries.get_mut(&key).and_then(Entry::availability_mut) else { return };
+        if availability.offline.replace((dir, cause.into())).is_none_or(|(_, known)| *known != *cause) {
+            let name = DirName::current(&self.entries[&key].topic, key.partition);
             let fields = vec![("partition", name), self.dir_field(dir), ("cause", cause.to_owned())];
             effects.log(Level::Error, message, fields);
         }

@@ -47,6 +47,11 @@ impl CheckpointEntries {
         Self { dir, rows: Vec::new(), unclean: false, is_unsynced: false, waiters: Vec::new() }
     }
 
+    /// Sends the entries to the shard that owns the log dir's checkpoint files.
+    pub fn send(self, node: &mut Node) {
+        node.send(node.identity.dir_owner(self.dir), Mesh::CheckpointRequest(Box::new(self)));
+    }
+
     /// Adds the offsets of an open partition.
     pub fn open(&mut self, partition: &Partition) {
         self.push(partition, partition.log.recovery_point());

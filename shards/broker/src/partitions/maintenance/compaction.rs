@@ -14,7 +14,7 @@ use crate::messages::job::{CleanerStep, JobQueue, JobResult};
 use crate::messages::mesh::CleanerPermit;
 use crate::messages::timer::MaintenanceTask;
 use crate::node::Node;
-use crate::partitions::lifecycle::Entry;
+use crate::partitions::lifecycle::state::Entry;
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::{Operation, Partitions, Retry};
 

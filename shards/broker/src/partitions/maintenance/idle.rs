@@ -15,7 +15,8 @@ use crate::messages::ids::PartitionKey;
 use crate::messages::job::{JobQueue, JobResult};
 use crate::node::Node;
 use crate::partitions::Partitions;
-use crate::partitions::lifecycle::{Entry, Stage};
+use crate::partitions::lifecycle::Stage;
+use crate::partitions::lifecycle::state::Entry;
 use crate::partitions::partition::Role;
 
 /// A log is idle after this long without appends. By then the kernel has written back most of it, so the sync

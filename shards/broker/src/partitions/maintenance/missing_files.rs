@@ -18,7 +18,7 @@ use crate::messages::io::{IoFailure, IoResult, io_result};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::node::Node;
-use crate::partitions::lifecycle::Entry;
+use crate::partitions::lifecycle::state::Entry;
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::partition::Role;
 use crate::partitions::repair::start::REMOVED;

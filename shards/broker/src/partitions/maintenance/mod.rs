@@ -29,7 +29,8 @@ use crate::messages::mesh::Mesh;
 use crate::messages::timer::{MaintenanceTask, Timer};
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
-use crate::partitions::lifecycle::{Entry, Stage};
+use crate::partitions::lifecycle::Stage;
+use crate::partitions::lifecycle::state::Entry;
 use crate::partitions::maintenance::cleaner::Cleaner;
 use crate::partitions::maintenance::idle::Idle;
 use crate::partitions::maintenance::moves::Moves;
@@ -329,11 +330,7 @@ impl Schedule {
             // Retention or the leader may have moved the log start offset past a hole.
             partitions.recheck_holes(node, *key);
         }
-        for (dir, entries) in (0u16..).zip(by_dir) {
-            if let Some(entries) = entries {
-                node.send(partitions.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
-            }
-        }
+        by_dir.into_iter().flatten().for_each(|entries| entries.send(node));
     }
 
     /// Syncs what `flush.ms` has made due.

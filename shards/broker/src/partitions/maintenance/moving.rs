@@ -23,7 +23,8 @@ use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
 use crate::messages::timer::Timer;
 use crate::node::Node;
-use crate::partitions::lifecycle::{Entry, ReplicaState};
+use crate::partitions::lifecycle::named_dir;
+use crate::partitions::lifecycle::state::Entry;
 use crate::partitions::partition::{Role, delete_records_error};
 use crate::partitions::replication::throttle::Side;
 use crate::partitions::{Operation, Partitions, Retry};
@@ -55,16 +56,14 @@ impl Moves {
         None
     }
 
-    /// Resumes the move of an opened partition if an earlier run has left a future replica.
+    /// Resumes the move of an opened partition for which an earlier run has left a future replica.
     pub(in crate::partitions) fn resume_move(
         partitions: &mut Partitions,
         node: &mut Node,
         key: PartitionKey,
         effects: &mut Effects,
     ) {
-        let Some(entry) = partitions.entries.get_mut(&key) else { return };
-        let has_future = std::mem::take(&mut entry.has_future);
-        let Some(partition) = entry.open().filter(|_| has_future) else { return };
+        let Some(partition) = partitions.entries.get_mut(&key).and_then(Entry::open) else { return };
         let future = partitions.identity.found.future_of(key.topic, key.partition);
         let Some((to, name)) = future.cloned() else { return };
         if partition.dir == to || node.dirs.is_failed(to) {
@@ -98,9 +97,7 @@ impl Moves {
 
     /// The log dir to which the metadata assigns a partition.
     fn assigned_dir(partitions: &Partitions, node: &Node, key: PartitionKey) -> Option<u16> {
-        let id = partitions
-            .named_dir(node, key)
-            .filter(|_| node.image.metadata_version().has_directory_assignment())?;
+        let id = named_dir(node, key).filter(|_| node.image.metadata_version().has_directory_assignment())?;
         (0..).zip(&partitions.identity.dirs).find(|(_, dir)| dir.id == id).map(|(index, _)| index)
     }
 
@@ -379,7 +376,7 @@ impl Moves {
         let Some(topic) = partitions.entries.get(&key).map(|entry| Arc::clone(&entry.topic)) else { return };
         let mut entries = CheckpointEntries::of(dir);
         entries.remove(&topic, key.partition);
-        node.send(partitions.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
+        entries.send(node);
     }
 
     /// At shutdown, moves that are past copying complete. The others resume in the next run.
@@ -414,9 +411,7 @@ impl Moves {
                     Self::remove_checkpoint_entries(partitions, node, key, from);
                 }
                 // The promoted directory is now the one to remove.
-                if let Some(entry) = partitions.entries.get_mut(&key)
-                    && let ReplicaState::Leaving(path) = &mut entry.state
-                {
+                if let Some(path) = partitions.entries.get_mut(&key).and_then(Entry::leaving_path) {
                     *path = dir;
                 }
             }
@@ -449,7 +444,7 @@ impl Moves {
             entries.open(partition);
         }
         entries.notify_partition_when_durable(partitions.core, token);
-        node.send(partitions.identity.dir_owner(to), Mesh::CheckpointRequest(Box::new(entries)));
+        entries.send(node);
         if node.image.metadata_version().has_directory_assignment() {
             node.send(node.identity.quorum(), Mesh::ReplicaPlaced(key, Some(to)));
         }
@@ -500,7 +495,7 @@ impl Moves {
             partitions.dir_field(to),
         ];
         effects.log(Level::Info, "moved replica to another log dir", fields);
-        node.send(partitions.identity.dir_owner(from), Mesh::CheckpointRequest(Box::new(entries)));
+        entries.send(node);
         partitions.moves.on_promoted(key);
         partitions.count_in(key, Some(to));
         if is_back {

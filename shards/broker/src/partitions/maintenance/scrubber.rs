@@ -31,7 +31,7 @@ use crate::messages::timer::Timer;
 use crate::metrics::ScrubCounts;
 use crate::node::Node;
 use crate::node::disk_budget::Background;
-use crate::partitions::lifecycle::Entry;
+use crate::partitions::lifecycle::state::Entry;
 use crate::partitions::partition::{Partition, Role};
 use crate::partitions::{Operation, Partitions, hole_fields};
 

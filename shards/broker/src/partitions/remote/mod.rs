@@ -22,7 +22,7 @@ use storage::remote::{RemoteLog, RemoteSegment};
 use storage::store::{ClientWait, StoreError, StoreRequest, StoreResult, StoredSegment};
 
 use super::Partitions;
-use super::lifecycle::Entry;
+use super::lifecycle::state::Entry;
 use super::partition::{Partition, Role, list_offsets_error};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{Issuer, PartitionKey, Requester, Token};

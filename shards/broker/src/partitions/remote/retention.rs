@@ -10,7 +10,7 @@ use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::PartitionRequest;
 use crate::node::Node;
-use crate::partitions::lifecycle::Entry;
+use crate::partitions::lifecycle::state::Entry;
 use crate::partitions::maintenance::retention::Retention;
 use crate::partitions::partition::Role;
 use crate::partitions::{Operation, Partitions};
@@ -56,7 +56,7 @@ impl Retention {
             partitions.core,
             partitions.begin(node, key, Operation::CheckpointStart(start)),
         );
-        node.send(partitions.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
+        entries.send(node);
         true
     }
 

@@ -32,7 +32,7 @@ use crate::messages::mesh::Mesh;
 use crate::messages::partition::{FetchParams, PartitionRequest};
 use crate::messages::timer::{Timer, Wheel};
 use crate::node::Node;
-use crate::partitions::lifecycle::Entry;
+use crate::partitions::lifecycle::state::Entry;
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::partition::Role;
 use crate::partitions::{Partitions, hole_fields};

@@ -36,12 +36,11 @@ use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::io::{IoFailure, Shortage, io_failure};
 use crate::messages::job::{JobQueue, JobResult, RepairStep};
 use crate::messages::log::Level;
-use crate::messages::mesh::Mesh;
 use crate::messages::partition::PartitionChange;
 use crate::messages::peer::Peer;
 use crate::node::Node;
 use crate::node::disk_budget::{Background, WAIT_MS_MAX};
-use crate::partitions::lifecycle::Entry;
+use crate::partitions::lifecycle::state::Entry;
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::maintenance::cleaner::Cleaner;
 use crate::partitions::maintenance::retention::{Removal, Retention};
@@ -292,7 +291,7 @@ impl Partitions {
                     entries.open(partition);
                     entries
                         .notify_partition_when_durable(self.core, self.begin(node, key, Operation::Repair));
-                    node.send(self.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
+                    entries.send(node);
                     run.in_flight = Some(InFlight::Operation);
                 }
             }

@@ -13,7 +13,7 @@ use crate::messages::ids::PartitionKey;
 use crate::messages::log::Level;
 use crate::node::Node;
 use crate::partitions::Partitions;
-use crate::partitions::lifecycle::Entry;
+use crate::partitions::lifecycle::state::Entry;
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::partition::{Partition, Role};
 

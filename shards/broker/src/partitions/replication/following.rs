@@ -28,7 +28,8 @@ use crate::messages::effect::Effects;
 use crate::messages::ids::{PartitionKey, Token};
 use crate::node::Node;
 use crate::partitions::Partitions;
-use crate::partitions::lifecycle::{Entry, ReplicaState, Stage};
+use crate::partitions::lifecycle::Stage;
+use crate::partitions::lifecycle::state::{Entry, ReplicaState};
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::partition::{Partition, Role};
 
@@ -116,8 +117,8 @@ impl Partitions {
     /// The broker from which a partition is fetched.
     #[must_use]
     pub fn leader_of(&self, key: PartitionKey) -> Option<BrokerId> {
-        let (ReplicaState::Open(partition) | ReplicaState::Truncating(partition)) =
-            &self.entries.get(&key)?.state
+        let (ReplicaState::Open(partition) | ReplicaState::Truncating(partition, _)) =
+            self.entries.get(&key)?.state()
         else {
             return None;
         };

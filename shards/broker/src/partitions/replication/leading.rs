@@ -17,14 +17,13 @@ use crate::messages::effect::Effects;
 use crate::messages::fetch_session::SentOffset;
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::log::Level;
-use crate::messages::mesh::Mesh;
 use crate::messages::partition::{
     Acknowledgement, FetchParams, FetchResult, FetchedBy, FetchingReplica, ShardResponse,
 };
 use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::partitions::events::broker_list;
-use crate::partitions::lifecycle::Entry;
+use crate::partitions::lifecycle::state::Entry;
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::partition::{Partition, Responses, Role, delete_records_error};
 use crate::partitions::{Partitions, serving};
@@ -370,7 +369,7 @@ impl Partitions {
                     ShardResponse::DeleteRecords { error, log_start: low },
                     deletion.deadline.min(now.mono.after_ms(CHECKPOINT_WAIT_MS_MAX)),
                 );
-                node.send(self.identity.dir_owner(partition.dir), Mesh::CheckpointRequest(Box::new(entries)));
+                entries.send(node);
             }
         }
         Schedule::mark_changed(self, key);

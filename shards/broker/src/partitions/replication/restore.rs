@@ -18,7 +18,7 @@ use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::log::Level;
 use crate::node::Node;
 use crate::partitions::Partitions;
-use crate::partitions::lifecycle::Entry;
+use crate::partitions::lifecycle::state::Entry;
 
 /// A restart that waits for the remote store.
 pub(super) struct Restore {

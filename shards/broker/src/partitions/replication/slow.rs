@@ -26,7 +26,7 @@ use crate::messages::timer::Timer;
 use crate::node::slow_broker::{PROBATION_FETCH_WAIT_MS, STALLED_FETCH_WAIT_MS};
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
-use crate::partitions::lifecycle::Entry;
+use crate::partitions::lifecycle::state::Entry;
 use crate::partitions::partition::{Partition, Role};
 
 const TICK_MS: i64 = 25;

@@ -30,9 +30,9 @@ use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::io::{IoFailure, IoResult, io_result};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
-use crate::messages::mesh::Mesh;
 use crate::node::Node;
-use crate::partitions::lifecycle::{Entry, ReplicaState, is_wanted};
+use crate::partitions::lifecycle::is_wanted;
+use crate::partitions::lifecycle::state::{Entry, ReplicaState, Transition};
 use crate::partitions::maintenance::ScheduleState;
 use crate::partitions::maintenance::cleaner::Cleaner;
 use crate::partitions::maintenance::moves::Moves;
@@ -147,10 +147,7 @@ impl Partitions {
                 self.after_write(now, node, key, effects);
                 continue;
             }
-            let (ReplicaState::Open(partition) | ReplicaState::Truncating(partition)) = &mut entry.state
-            else {
-                continue;
-            };
+            let Some(partition) = entry.partition() else { continue };
             let log = &partition.log;
             let Some(truncation) = partition.following.truncation.as_ref().filter(|_| !log.is_held()) else {
                 continue;
@@ -174,10 +171,9 @@ impl Partitions {
             log.mark_deleted();
             self.retries.retain(|(other, _)| *other != key);
             partition.fire_all(&mut self.fired);
-            entry.state = match std::mem::replace(&mut entry.state, ReplicaState::Offline) {
-                ReplicaState::Open(partition) => ReplicaState::Truncating(partition),
-                other => other,
-            };
+            if entry.open().is_some() {
+                self.transition(node, key, Transition::Truncate, effects);
+            }
             let token = self.begin(node, key, Operation::Truncate);
             let job = move |disk: &dyn Disk| {
                 let opened = match (&remote, hole_end) {
@@ -208,8 +204,7 @@ impl Partitions {
         self.replication.truncations.on_completed(token, effects);
         let Some((key, _)) = self.end(token) else { return };
         let is_closing = self.are_closing();
-        let Some(entry) = self.entries.get_mut(&key) else { return };
-        let ReplicaState::Truncating(partition) = &mut entry.state else { return };
+        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::partition) else { return };
         let (dir, mut entries) = (partition.dir, CheckpointEntries::of(partition.dir));
         match result {
             Ok(loaded) => {
@@ -218,7 +213,8 @@ impl Partitions {
                 entries.notify_partition_when_durable(self.core, self.begin(node, key, Operation::Truncate));
             }
             Err(_) if !is_wanted(node, key) => {
-                entry.state = ReplicaState::Leaving(partition.log.dir().to_owned())
+                let path = partition.log.dir().to_owned();
+                self.transition(node, key, Transition::Leave(path), effects);
             }
             Err(failure @ IoFailure::Full(_)) if !is_closing => {
                 self.on_unwritable(now, node, key, 0, failure, effects);
@@ -231,7 +227,7 @@ impl Partitions {
                 );
             }
             Err(failure) => {
-                let name = DirName::current(&entry.topic, key.partition);
+                let name = DirName::current(&partition.topic, key.partition);
                 let path = self.identity.dirs[usize::from(dir)].path.display().to_string();
                 let fields = vec![("partition", name), ("dir", path), failure.field()];
                 effects.log(
@@ -239,20 +235,20 @@ impl Partitions {
                     "failed to truncate log; its log dir is offline until restart",
                     fields,
                 );
-                entry.state = ReplicaState::Offline;
+                self.transition(node, key, Transition::Fail, effects);
                 Moves::forget_move(self, node, key, effects);
                 self.fail_dir(node, dir);
             }
         }
-        node.send(self.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
+        entries.send(node);
         self.replication.dirty.push(key);
         self.step(node, key, effects);
     }
 
     /// Whether a truncated log can still return to service, so that a retry is useful.
     pub(in crate::partitions) fn may_truncate_again(&self, node: &Node, key: PartitionKey) -> bool {
-        let state = self.entries.get(&key).map(|entry| &entry.state);
-        matches!(state, Some(ReplicaState::Truncating(it)) if !node.dirs.is_failed(it.dir))
+        let state = self.entries.get(&key).map(Entry::state);
+        matches!(state, Some(ReplicaState::Truncating(it, _)) if !node.dirs.is_failed(it.dir))
             && is_wanted(node, key)
             && !self.are_closing()
     }
@@ -265,13 +261,8 @@ impl Partitions {
         key: PartitionKey,
         effects: &mut Effects,
     ) {
-        let Some(entry) = self.entries.get_mut(&key) else { return };
-        let ReplicaState::Truncating(mut partition) =
-            std::mem::replace(&mut entry.state, ReplicaState::Offline)
-        else {
-            unreachable!("a partition stays as it is while it is truncated");
-        };
-        entry.tries_count = 0;
+        self.transition(node, key, Transition::Reopen, effects);
+        let partition = self.entries.get_mut(&key).and_then(Entry::open).expect("it was reopened");
         let records = partition
             .following
             .truncation
@@ -290,7 +281,6 @@ impl Partitions {
         partition.cleaner.on_holes_changed();
         partition.log.roll(now);
         let (role, dir) = (partition.role, partition.dir);
-        entry.state = ReplicaState::Open(partition);
         if !is_wanted(node, key) {
             return self.leave(node, key, effects);
         }

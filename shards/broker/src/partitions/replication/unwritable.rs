@@ -41,7 +41,8 @@ use crate::messages::mesh::Mesh;
 use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::partitions::Partitions;
-use crate::partitions::lifecycle::Entry;
+use crate::partitions::lifecycle::named_dir;
+use crate::partitions::lifecycle::state::Entry;
 use crate::partitions::partition::Role;
 
 /// How long a leader waits for its followers to catch up before it shrinks the ISR, and how often it checks.
@@ -206,7 +207,7 @@ impl Partitions {
         if self.replication.unwritable.suspended.contains(&key) {
             self.apply_restrictions(node, key);
         }
-        let is_lost = self.named_dir(node, key) == Some(directory::LOST);
+        let is_lost = named_dir(node, key) == Some(directory::LOST);
         if is_lost
             && let Some(dir) = self.get(key).map(|partition| partition.dir)
             && !self.moves.is_reported(key)
