@@ -223,7 +223,7 @@ impl Cx<'_> {
         wanted: Option<Vec<PartitionKey>>,
     ) -> Option<ShardResponse> {
         if to == self.node.core {
-            return Some(ShardResponse::LogSizes(self.partitions.sizes(wanted.as_deref())));
+            return Some(ShardResponse::LogSizes(self.partitions.sizes(self.node, wanted.as_deref())));
         }
         if self.node.is_stuck(to) {
             return Some(ShardResponse::LogSizes(Vec::new()));

@@ -47,6 +47,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             let query = PartitionRequest::OffsetForLeaderEpoch {
                 current: LeaderEpoch(partition.current_leader_epoch),
                 epoch: LeaderEpoch(partition.leader_epoch),
+                is_from_follower: request.replica_id >= 0,
             };
             if let Some(result) = cx.send_to_owner(row, key, query) {
                 gather.fill(row, result);

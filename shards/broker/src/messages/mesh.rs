@@ -76,6 +76,8 @@ pub enum Mesh {
     Share(Box<ShareMessage>),
     /// To every shard; to shard 0 alone if only the offset has changed.
     MetadataPublished(Arc<MetadataUpdate>),
+    /// To the owner of a new partition: the directory of a deleted topic no longer has its name.
+    NameFreed(PartitionKey),
     /// To the shard that owns the log dir's checkpoint files.
     CheckpointRequest(Box<CheckpointEntries>),
     /// The checkpoint files were written, or the write failed. The token is the receiver's.

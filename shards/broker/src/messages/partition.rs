@@ -70,6 +70,7 @@ pub enum PartitionRequest {
     OffsetForLeaderEpoch {
         current: LeaderEpoch,
         epoch: LeaderEpoch,
+        is_from_follower: bool,
     },
     DescribeProducers,
 }

@@ -47,8 +47,8 @@ pub enum Timer {
     DeleteRecordsTimeout(PartitionKey),
     /// Retries the write of a log dir's checkpoints that a DeleteRecords waits for.
     CheckpointRetry(u16),
-    /// Expires produces that wait for a new partition's log to open.
-    EarlyProduceTimeout(PartitionKey),
+    /// Expires the requests that wait for a new partition's log to open.
+    EarlyRequestTimeout(PartitionKey),
     /// Retries the verifications that a transaction coordinator was too busy for.
     RetryVerification,
     RetryOpen(PartitionKey),

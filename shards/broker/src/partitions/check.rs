@@ -52,6 +52,7 @@ impl Partitions {
 
     /// The requesters that have a watch on a partition.
     pub fn watchers(&self) -> impl Iterator<Item = Requester> {
-        self.open().flat_map(|partition| partition.watches.iter().map(|watch| watch.requester))
+        let early = self.entries.values().filter_map(Entry::pending).flat_map(|log| &log.early.watches);
+        self.open().flat_map(|it| it.watches.iter().map(|watch| watch.requester)).chain(early.copied())
     }
 }

@@ -313,30 +313,13 @@ impl Partitions {
             PartitionRequest::AlterLogDir { to } => {
                 Moves::move_log(self, now, node, requester, key, to, effects)
             }
-            PartitionRequest::OffsetForLeaderEpoch { current, epoch } => {
+            PartitionRequest::OffsetForLeaderEpoch { current, epoch, .. } => {
                 Some(partition.epoch_end(current, epoch))
             }
             PartitionRequest::DescribeProducers => {
                 Some(ShardResponse::DescribeProducers(Ok(partition.producers())))
             }
         }
-    }
-
-    /// Handles a request for a partition whose log is not open.
-    fn wait_or_reject(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        requester: Requester,
-        key: PartitionKey,
-        request: PartitionRequest,
-    ) -> Option<ShardResponse> {
-        let request = self.wait_for_log(now, node, requester, key, request)?;
-        let error = self.missing_error(node, key);
-        if let PartitionRequest::Produce { info, .. } = &request {
-            self.rejections.insert(now.mono, key, info.into(), error);
-        }
-        Some(unavailable_response(&request, error))
     }
 
     /// Starts the next step of a search, or returns the response if the search is done.
@@ -673,7 +656,10 @@ impl Partitions {
                 partition.subscribers = subscribers;
             }
         }
-        let Some(partition) = self.get(key) else { return };
+        let Some(partition) = self.get(key) else {
+            let log = self.entries.get_mut(&key).and_then(Entry::unopened);
+            return log.into_iter().for_each(|log| log.early.watches.retain(|other| *other != requester));
+        };
         if partition.unwatch(requester) {
             return;
         }

@@ -39,6 +39,9 @@ impl Partitions {
                 rows.extend(partition.ongoing_stalls().map(|(kind, from)| row(key, kind, from)));
                 let unverified_since = self.verifier.firsts_of(key).map(|batch| batch.arrived_at).min();
                 rows.extend(unverified_since.map(|from| row(key, StallKind::Verification, from)));
+            } else if let Some(entry) = self.entries.get(&key) {
+                let creation = entry.creation_dir().zip(entry.pending().and_then(|log| log.early.since));
+                rows.extend(creation.map(|(dir, from)| row(key, StallKind::Creation(key.topic, dir), from)));
             }
         }
         rows

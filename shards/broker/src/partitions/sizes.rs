@@ -5,26 +5,31 @@ use std::sync::Arc;
 use protocol::Offset;
 
 use super::Partitions;
+use super::lifecycle::is_wanted;
 use super::lifecycle::state::{Entry, ReplicaState};
 use super::maintenance::moves::FutureSize;
 use super::partition::Partition;
 use crate::messages::ids::PartitionKey;
 use crate::messages::partition::LogSize;
+use crate::node::Node;
 
 impl Partitions {
     /// The sizes of the given partitions, or of all. Listing 10,000 takes a third of a millisecond.
     #[must_use]
-    pub fn sizes(&self, wanted: Option<&[PartitionKey]>) -> Vec<LogSize> {
+    pub fn sizes(&self, node: &Node, wanted: Option<&[PartitionKey]>) -> Vec<LogSize> {
         let mut sizes: Vec<LogSize> = match wanted {
             Some(keys) => {
                 let size_of =
-                    |key: &PartitionKey| of_entry(self.entries.get(key)?).or_else(|| self.emptied_size(*key));
-                keys.iter().filter_map(size_of).collect()
+                    |key| self.emptied_size(key).or_else(|| listed(node, key, self.entries.get(&key)?));
+                keys.iter().copied().filter_map(size_of).collect()
             }
-            None => self.entries.iter().filter_map(listed).chain(self.unavailable_logs()).collect(),
+            None => {
+                let logs = self.entries.iter().filter_map(|(key, entry)| listed(node, *key, entry));
+                logs.chain(self.unavailable_logs()).collect()
+            }
         };
-        let is_wanted = |key: &PartitionKey| wanted.is_none_or(|wanted| wanted.contains(key));
-        for (key, future) in self.moves.future_sizes().filter(|(key, _)| is_wanted(key)) {
+        let is_named = |key: &PartitionKey| wanted.is_none_or(|wanted| wanted.contains(key));
+        for (key, future) in self.moves.future_sizes().filter(|(key, _)| is_named(key)) {
             let state = self.entries.get(&key).map(Entry::state);
             if let Some(ReplicaState::Open(partition) | ReplicaState::Truncating(partition, _)) = state {
                 let log = &partition.log;
@@ -39,12 +44,12 @@ impl Partitions {
 
 /// An operator who empties a log dir must also find the logs that are being created or truncated. After
 /// a failed attempt they are omitted, because the balancer takes a listed replica for one that can catch up.
-fn listed((key, entry): (&PartitionKey, &Entry)) -> Option<LogSize> {
+fn listed(node: &Node, key: PartitionKey, entry: &Entry) -> Option<LogSize> {
     match entry.state() {
-        ReplicaState::Opening(log) if log.is_new() => Some(of_empty(*key, entry, entry.counted_dir?)),
-        // A replica that was removed meanwhile is no longer counted.
-        ReplicaState::Truncating(it, 0) => entry.counted_dir.map(|_| of(it)),
-        _ => of_entry(entry),
+        ReplicaState::Open(partition) => Some(of(partition)),
+        ReplicaState::Truncating(partition, 0) => is_wanted(node, key).then(|| of(partition)),
+        // Another broker must not take this for the final state of an emptied replica.
+        _ => Some(LogSize { end: Offset::NONE, ..of_empty(key, entry, entry.creation_dir()?) }),
     }
 }
 
@@ -59,13 +64,6 @@ pub(super) fn of_empty(key: PartitionKey, entry: &Entry, dir: u16) -> LogSize {
         end: Offset::ZERO,
         first_hole: None,
         unavailable: None,
-    }
-}
-
-fn of_entry(entry: &Entry) -> Option<LogSize> {
-    match entry.state() {
-        ReplicaState::Open(partition) => Some(of(partition)),
-        _ => None,
     }
 }
 

@@ -276,7 +276,7 @@ impl Shard {
                 self.coordinators.persister.submit(now.mono, &mut self.node, requester, *request);
             }
             Mesh::LogSizesRequest { requester, partitions: wanted } => {
-                let response = ShardResponse::LogSizes(self.partitions.sizes(wanted.as_deref()));
+                let response = ShardResponse::LogSizes(self.partitions.sizes(&self.node, wanted.as_deref()));
                 effects.push(Effect::Mesh { to: from, message: Mesh::Response { requester, response } });
             }
             Mesh::Response { requester, response } => {
@@ -322,6 +322,7 @@ impl Shard {
             Mesh::CheckpointResponse { token, is_durable } => {
                 self.partitions.on_checkpointed(now, &mut self.node, token, is_durable, effects);
             }
+            Mesh::NameFreed(key) => self.partitions.on_name_freed(now, &mut self.node, key, effects),
             Mesh::PreferLogDirs(wanted) => self.partitions.prefer(&wanted),
             Mesh::CheckpointRequest(entries) => self.dirs.merge(now.mono, &mut self.node, *entries, effects),
             Mesh::BrokerRegistered(epoch) => self.node.broker_epoch = epoch,

@@ -24,6 +24,8 @@ use crate::turn::Turn;
 /// Otherwise a client that does not wait would never get cold records.
 const BUSY_GRACE_MS: i64 = 500;
 const BUSY_POLL_MS: i64 = 5;
+/// The longest wait of a fetch that has a partition whose log is being created.
+const NEW_LOG_POLL_MS: i64 = 20;
 /// How long a woken probe's request has to acquire the records, before the next pending fetch is served.
 pub const PROBE_RETURN_MS: i64 = 2;
 /// A fetch tries no more partitions once this many of them have log reads in flight, since those reads will
@@ -48,10 +50,18 @@ type Results = Vec<(PartitionKey, Result<Records, ErrorCode>)>;
 
 impl Shares {
     pub(super) fn fetch(&mut self, turn: &mut Turn<'_>, requester: Requester, request: FetchRequest) {
-        let FetchRequest { id, group, generation, partitions: keys, mut demand, deadline, is_probe, watcher } =
-            request;
+        let FetchRequest {
+            id,
+            group,
+            generation,
+            partitions: keys,
+            mut demand,
+            mut deadline,
+            is_probe,
+            watcher,
+        } = request;
         let (mut results, mut partitions) = (Results::new(), Vec::new());
-        let (mut reads_count, mut failed) = (0, Vec::new());
+        let (mut reads_count, mut failed, mut awaits_log) = (0, Vec::new(), false);
         for &key in keys.iter() {
             if reads_count == READS_COUNT_MAX {
                 break;
@@ -69,6 +79,10 @@ impl Shares {
                     partitions.into_iter().chain(failed).for_each(|token| self.settle(turn, token));
                     return respond(turn, requester, ShareResponse::Ready);
                 }
+                Err(_) if turn.partitions.is_awaited_empty(turn.now.mono, turn.node, key) => {
+                    // No share-partition can wake the fetch yet.
+                    (awaits_log, deadline) = (true, deadline.min(turn.now.mono.after_ms(NEW_LOG_POLL_MS)));
+                }
                 Err(error) => results.push((key, Err(error))),
                 Ok(Attempt::Records(records)) => {
                     let has_room = demand.subtract(&records);
@@ -83,7 +97,7 @@ impl Shares {
             self.watch(turn, session, &partitions);
         }
         let now = turn.now.mono;
-        let may_wait = !partitions.is_empty()
+        let may_wait = (awaits_log || !partitions.is_empty())
             && results.len() <= WAITING_ROWS_COUNT_MAX
             && results.iter().all(|(_, result)| result.is_err());
         if may_wait && (deadline > now || self.is_any_busy(now, &partitions)) {

@@ -303,6 +303,7 @@ impl Evidence<'_> {
                     || trace.awaited.and_then(coordinator).is_some();
                 writes && trace.dir.is_none_or(|own| own == dir)
             }
+            StallKind::Creation(topic, _) => trace.partition.is_some_and(|key| key.topic == topic),
             StallKind::Verification => api == Some(ApiKey::Produce),
             StallKind::Blocked(_) | StallKind::Busy(_) | StallKind::Host | StallKind::Unfinished => false,
             StallKind::Replication(..) | StallKind::Retransmission(_) => false,
@@ -360,7 +361,7 @@ fn cause_of(stall: &Stall, dirs: &[Arc<str>], quorum: CoreId) -> Cause {
     match &stall.kind {
         StallKind::Blocked(dir) => disk(*dir, DiskOperation::Write),
         StallKind::Disk(dir, operation) => disk(*dir, *operation),
-        StallKind::Checkpoint(dir) => disk(*dir, DiskOperation::Sync),
+        StallKind::Checkpoint(dir) | StallKind::Creation(_, dir) => disk(*dir, DiskOperation::Sync),
         StallKind::Busy(work) => Cause::BusyShard { shard, work: work.clone() },
         StallKind::Host => Cause::Host { shard },
         StallKind::Unfinished => Cause::SilentCore(stall.core.0),

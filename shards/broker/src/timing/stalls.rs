@@ -38,6 +38,8 @@ pub enum StallKind {
     Disk(u16, DiskOperation),
     /// A transaction coordinator's check of a batch.
     Verification,
+    /// Requests have waited for the creation of a log of this topic in the log dir.
+    Creation(Uuid, u16),
     /// A write of the log dir's checkpoint files.
     Checkpoint(u16),
     /// The partition has waited for this follower, to commit a coordinator's records or to delete records.
@@ -183,6 +185,11 @@ fn encode(kind: &StallKind) -> [u64; WORDS_COUNT] {
             (8, 0, 0)
         }
         StallKind::Retransmission(follower) => (9, 0, follower.0 as u32 as usize),
+        StallKind::Creation(topic, dir) => {
+            let bits = u128::from_be_bytes(topic.0);
+            (words[1], words[2]) = ((bits >> 64) as u64, bits as u64);
+            (10, *dir, 0)
+        }
     };
     words[0] = tag | u64::from(number) << 16 | (index as u64) << 32;
     words
@@ -204,6 +211,7 @@ fn decode(words: &[u64; WORDS_COUNT]) -> StallKind {
             BrokerId(words[4] as i32),
         ),
         9 => StallKind::Retransmission(BrokerId(index as i32)),
+        10 => StallKind::Creation(Uuid(bits.to_be_bytes()), number),
         _ => {
             let ip = Ipv6Addr::from_bits(bits).to_canonical();
             let id: Vec<u8> = words[3..].iter().flat_map(|word| word.to_le_bytes()).take(index).collect();
@@ -237,6 +245,7 @@ mod tests {
             StallKind::Verification,
             StallKind::Unfinished,
             StallKind::Checkpoint(2),
+            StallKind::Creation(Uuid(*b"0123456789abcdef"), 3),
             StallKind::Retransmission(BrokerId(i32::MAX)),
             StallKind::Replication(
                 PartitionKey { topic: Uuid(*b"0123456789abcdef"), partition: PartitionIndex(49) },

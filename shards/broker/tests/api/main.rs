@@ -25,6 +25,7 @@ mod malformed_requests;
 mod metadata;
 mod metadata_cost;
 mod modern_groups;
+mod new_logs;
 mod offsets;
 mod partition_deletion;
 mod placement;

@@ -9,8 +9,17 @@ use crate::partitions::Partitions;
 impl Partitions {
     /// Chooses the log dir that AlterReplicaLogDirs has requested, or that the metadata assigns, unless it
     /// has failed. Otherwise chooses the one with the fewest of this broker's replicas. A cordoned, full or
-    /// hung dir is the last resort.
+    /// hung dir is the last resort, and only such a choice is made again.
     pub(super) fn choose_dir(&mut self, node: &Node, key: PartitionKey, topic: &TopicEntry) -> u16 {
+        let drawbacks = |dir_index: u16| {
+            let is_full = node.dirs.condition(dir_index) == Condition::Full;
+            let may_hang = node.identity.dirs[usize::from(dir_index)].activity.is_suspect();
+            (node.dirs.is_failed(dir_index), node.is_cordoned(dir_index), is_full || may_hang)
+        };
+        let kept = self.entries[&key].creation_dir();
+        if let Some(dir_index) = kept.filter(|it| drawbacks(*it) == (false, false, false)) {
+            return dir_index;
+        }
         let is_online = |dir_index: &u16| !node.dirs.is_failed(*dir_index);
         let wanted = self.moves.take_preferred(&topic.name, key);
         let wanted = wanted.filter(|dir_index| is_online(dir_index) && !node.is_cordoned(*dir_index));
@@ -19,11 +28,7 @@ impl Partitions {
         let chosen = wanted.or(named.map(|(dir_index, _)| dir_index).filter(is_online));
         self.count_in(key, chosen);
         chosen.unwrap_or_else(|| {
-            let dir_index = self.identity.shared.replica_counts.add_to_emptiest(|dir_index| {
-                let is_full = node.dirs.condition(dir_index) == Condition::Full;
-                let may_hang = self.identity.dirs[usize::from(dir_index)].activity.is_suspect();
-                (node.dirs.is_failed(dir_index), node.is_cordoned(dir_index), is_full || may_hang)
-            });
+            let dir_index = self.identity.shared.replica_counts.add_to_emptiest(drawbacks);
             self.entries.entry(key).and_modify(|entry| entry.counted_dir = Some(dir_index));
             dir_index
         })

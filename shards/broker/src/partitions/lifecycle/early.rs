@@ -1,79 +1,231 @@
-//! Holds Produce requests that arrive before the log of a new partition is open. Clients see a new topic
-//! before its directories are durable. That takes seconds on a busy disk, and not every client retries for so
-//! long.
+//! Holds the requests of clients that arrive while the log of a new partition is being created. Clients see a
+//! new topic before its directories are durable, and not every client retries an error.
+//!
+//! A Produce or DeleteRecords waits for half of its timeout. The other requests have none, and block their
+//! connections. So they share one deadline per log, and a disk that hangs delays them only once. A fetch is not
+//! held: until that deadline the partition counts as empty.
 //!
 //! Invariants:
 //! - The requests are replayed in arrival order, before any later request.
 //! - A batch never waits if an earlier batch of its producer was rejected. A log without state for a producer
 //!   accepts any sequence first, and then rejects earlier ones.
+//! - Nothing waits for a recovery, which can take minutes, or after a failed attempt.
+//! - No request of a follower waits, since its fetches of other partitions would wait behind it.
 
-use protocol::{ErrorCode, Mono, Now};
+use protocol::{ErrorCode, LeaderEpoch, Mono, Now, Offset};
 
-use super::state::{Entry, Unopened};
-use crate::messages::ids::{PartitionKey, Requester};
-use crate::messages::partition::PartitionRequest;
+use super::state::Entry;
+use crate::messages::effect::Effects;
+use crate::messages::ids::{PartitionKey, Requester, RequesterKind};
+use crate::messages::partition::{
+    FetchParams, FetchResult, PartitionRequest, ReadEnd, Readiness, ShardResponse,
+};
 use crate::messages::timer::Timer;
 use crate::node::Node;
-use crate::partitions::Partitions;
-use crate::partitions::partition::error_response;
+use crate::partitions::reads::Fired;
+use crate::partitions::{Partitions, unavailable_response};
+use crate::timing::stalls::StallKind;
 
-/// The longest wait. A request also waits at most half of its own timeout.
 const WAIT_MS_MAX: i64 = 10_000;
+const SHARED_WAIT_MS: i64 = 2_000;
 
-pub(super) struct EarlyRequest {
+/// What waits for one log.
+#[derive(Default)]
+pub struct Early {
+    /// The first request's arrival, from which the shared deadline counts.
+    pub since: Option<Mono>,
+    /// The fetches to wake.
+    pub watches: Vec<Requester>,
+    /// In arrival order.
+    requests: Vec<EarlyRequest>,
+}
+
+struct EarlyRequest {
     until: Mono,
-    pub requester: Requester,
-    pub request: PartitionRequest,
+    requester: Requester,
+    request: PartitionRequest,
 }
 
 impl Partitions {
-    /// Holds a Produce whose log is being created. Returns the request if it must not wait.
-    pub(in crate::partitions) fn wait_for_log(
+    /// Handles a request for a partition whose log is not open.
+    pub(in crate::partitions) fn wait_or_reject(
         &mut self,
         now: Now,
         node: &mut Node,
         requester: Requester,
         key: PartitionKey,
         request: PartitionRequest,
-    ) -> Option<PartitionRequest> {
-        let PartitionRequest::Produce { timeout_ms, info, .. } = &request else { return Some(request) };
-        let (timeout_ms, producer) = (i64::from(*timeout_ms), info.producer_id);
-        let is_first = info.base_sequence <= 0;
-        // An existing log may need recovery, which can take minutes while the request holds memory. Nor do
-        // requests wait after the creation has failed for lack of space.
-        let is_opening = !self.are_closing()
-            && self.entries.get(&key).and_then(Entry::pending).is_some_and(Unopened::is_new);
-        let image = node.image.partition(key.topic, key.partition);
-        if !is_opening || image.is_none_or(|partition| partition.leader != self.identity.id) {
-            return Some(request);
+    ) -> Option<ShardResponse> {
+        if let Some(until) = self.early_deadline(now.mono, node, requester, key, &request) {
+            node.timers.insert(until, Timer::EarlyRequestTimeout(key));
+            let early = &mut self.unopened(key).early;
+            if let PartitionRequest::Fetch(params) = &request {
+                early.watches.extend(Some(requester).filter(|_| params.watch_below > 0));
+                return Some(ShardResponse::Fetch(empty_result(params)));
+            }
+            early.requests.push(EarlyRequest { until, requester, request });
+            return None;
         }
-        let is_of = |request: &PartitionRequest| matches!(request, PartitionRequest::Produce { info, .. } if info.producer_id == producer);
-        let early = &mut self.unopened(key).early;
-        if !is_first && !early.iter().any(|waiting| is_of(&waiting.request)) {
-            return Some(request);
+        let error = self.missing_error(node, key);
+        if let PartitionRequest::Produce { info, .. } = &request {
+            self.rejections.insert(now.mono, key, info.into(), error);
         }
-        let until = now.mono.after_ms((timeout_ms / 2).clamp(0, WAIT_MS_MAX));
-        early.push(EarlyRequest { until, requester, request });
-        node.timers.insert(until, Timer::EarlyProduceTimeout(key));
-        None
+        Some(unavailable_response(&request, error))
+    }
+
+    /// Whether a ShareFetch is to take the partition for empty.
+    pub fn is_awaited_empty(&mut self, now: Mono, node: &mut Node, key: PartitionKey) -> bool {
+        self.is_being_created(key)
+            && led_epoch(node, key).is_some()
+            && self.shared_deadline(now, node, key).is_some()
+    }
+
+    fn is_being_created(&self, key: PartitionKey) -> bool {
+        !self.are_closing() && self.entries.get(&key).is_some_and(|entry| entry.creation_dir().is_some())
+    }
+
+    /// `None` if the request must not wait.
+    fn early_deadline(
+        &mut self,
+        now: Mono,
+        node: &mut Node,
+        requester: Requester,
+        key: PartitionKey,
+        request: &PartitionRequest,
+    ) -> Option<Mono> {
+        let epoch = led_epoch(node, key);
+        if !self.is_being_created(key) || (epoch.is_none() && needs_leader(request)) {
+            return None;
+        }
+        let (early, is_client) =
+            (&mut self.unopened(key).early, matches!(requester.kind, RequesterKind::Client { .. }));
+        let timeout_ms = match request {
+            PartitionRequest::Produce { timeout_ms, info, .. } => {
+                let is_earlier = |it: &EarlyRequest| matches!(&it.request, PartitionRequest::Produce { info: earlier, .. } if earlier.producer_id == info.producer_id);
+                (info.base_sequence <= 0 || early.requests.iter().any(is_earlier))
+                    .then_some(i64::from(*timeout_ms))?
+            }
+            PartitionRequest::DeleteRecords { deadline, .. } if is_client => {
+                (deadline.0.saturating_sub(now.0) / 1_000_000) as i64
+            }
+            _ if is_client && shares_deadline(request, epoch) => return self.shared_deadline(now, node, key),
+            _ => return None,
+        };
+        early.since.get_or_insert(now);
+        Some(now.after_ms((timeout_ms / 2).clamp(0, WAIT_MS_MAX)))
+    }
+
+    /// `None` once it has passed.
+    fn shared_deadline(&mut self, now: Mono, node: &mut Node, key: PartitionKey) -> Option<Mono> {
+        let until = self.unopened(key).early.since.get_or_insert(now).after_ms(SHARED_WAIT_MS);
+        node.metrics.expired.new_log += u64::from(until <= now);
+        (now < until).then_some(until)
+    }
+
+    /// Handles the waiting requests, now that the log is open in `dir`.
+    pub(super) fn replay_early(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        (key, dir): (PartitionKey, u16),
+        early: Early,
+        effects: &mut Effects,
+    ) {
+        let Some(since) = early.since else { return };
+        node.maybe_record_stall(&StallKind::Creation(key.topic, dir), since, now.mono);
+        self.fired.extend(early.watches.into_iter().map(Fired::Request));
+        for EarlyRequest { requester, request, .. } in early.requests {
+            let response = self.handle_request(now, node, requester, key, request, effects);
+            self.responses.extend(response.map(|response| (requester, response)));
+        }
     }
 
     /// Rejects the waiting requests, because the log will not open soon on this broker.
     pub(super) fn reject_early(&mut self, key: PartitionKey, code: ErrorCode) {
-        let Some(log) = self.entries.get_mut(&key).and_then(Entry::unopened) else { return };
-        for EarlyRequest { until, requester, request } in std::mem::take(&mut log.early) {
-            if let PartitionRequest::Produce { info, .. } = &request {
-                self.rejections.insert(until, key, info.into(), code);
-            }
-            self.responses.push((requester, error_response(code, None)));
+        self.reject_early_if(key, code, |_| true);
+    }
+
+    /// Rejects what waits for a leader, if this broker no longer is it.
+    pub(super) fn maybe_resign_early(&mut self, node: &Node, key: PartitionKey) {
+        if led_epoch(node, key).is_none() {
+            self.reject_early_if(key, ErrorCode::NotLeaderOrFollower, |it| needs_leader(&it.request));
         }
     }
 
-    /// If any request has timed out, rejects all of them, since the others may follow it in sequence.
-    pub(in crate::partitions) fn expire_early(&mut self, now: Now, key: PartitionKey) {
-        let log = self.entries.get_mut(&key).and_then(Entry::unopened);
-        if log.is_some_and(|log| log.early.iter().any(|waiting| waiting.until <= now.mono)) {
-            self.reject_early(key, ErrorCode::NotLeaderOrFollower);
+    /// If any batch has timed out, rejects all of them, since the others may follow it in sequence.
+    pub(in crate::partitions) fn expire_early(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
+        let Some(dir) = self.entries.get(&key).and_then(Entry::creation_dir) else { return };
+        let early = &self.unopened(key).early;
+        let Some(since) = early.since else { return };
+        node.maybe_record_stall(&StallKind::Creation(key.topic, dir), since, now.mono);
+        let is_batch = |it: &EarlyRequest| matches!(it.request, PartitionRequest::Produce { .. });
+        let has_late_batch = early.requests.iter().any(|it| is_batch(it) && it.until <= now.mono);
+        let is_late = |it: &EarlyRequest| it.until <= now.mono || (has_late_batch && is_batch(it));
+        node.metrics.expired.new_log += early.requests.iter().filter(|it| is_late(it)).count() as u64;
+        self.reject_early_if(key, ErrorCode::NotLeaderOrFollower, is_late);
+    }
+
+    /// Also wakes the fetches, which find out for themselves whether they may still wait.
+    fn reject_early_if(
+        &mut self,
+        key: PartitionKey,
+        code: ErrorCode,
+        is_over: impl Fn(&EarlyRequest) -> bool,
+    ) {
+        let Some(log) = self.entries.get_mut(&key).and_then(Entry::unopened) else { return };
+        self.fired.extend(log.early.watches.drain(..).map(Fired::Request));
+        for EarlyRequest { until, requester, request } in log.early.requests.extract_if(.., |it| is_over(it))
+        {
+            if let PartitionRequest::Produce { info, .. } = &request {
+                self.rejections.insert(until, key, info.into(), code);
+            }
+            self.responses.push((requester, unavailable_response(&request, code)));
         }
+    }
+}
+
+/// The leader epoch, if this broker leads.
+fn led_epoch(node: &Node, key: PartitionKey) -> Option<LeaderEpoch> {
+    let partition = node.image.partition(key.topic, key.partition)?;
+    (partition.leader == node.identity.id).then_some(partition.leader_epoch)
+}
+
+fn needs_leader(request: &PartitionRequest) -> bool {
+    match request {
+        PartitionRequest::ListOffset(query) => !query.any_replica,
+        PartitionRequest::AlterLogDir { .. } | PartitionRequest::DescribeProducers => false,
+        _ => true,
+    }
+}
+
+/// Whether a request that came over a connection waits until the shared deadline.
+fn shares_deadline(request: &PartitionRequest, epoch: Option<LeaderEpoch>) -> bool {
+    match request {
+        PartitionRequest::Fetch(params) => {
+            params.end() != ReadEnd::LogEnd
+                && (params.leader_epoch == LeaderEpoch::NONE || Some(params.leader_epoch) == epoch)
+        }
+        PartitionRequest::ListOffset(query) => query.any_replica || query.end != ReadEnd::LogEnd,
+        PartitionRequest::OffsetForLeaderEpoch { is_from_follower, .. } => !is_from_follower,
+        PartitionRequest::Rejected { .. }
+        | PartitionRequest::AlterLogDir { .. }
+        | PartitionRequest::DescribeProducers => true,
+        _ => false,
+    }
+}
+
+/// Any other fetch offset than 0 is out of range once the log is open, and gets no offsets until then.
+fn empty_result(params: &FetchParams) -> FetchResult {
+    let end = if params.offset == Offset::ZERO { Offset::ZERO } else { Offset::NONE };
+    let readiness = if params.watch_below > 0 { Readiness::Watching } else { Readiness::Final };
+    let aborted = params.committed.then(Box::default);
+    FetchResult {
+        hw: end,
+        lso: end,
+        log_start: end,
+        end,
+        readiness,
+        aborted,
+        ..FetchResult::error(ErrorCode::None)
     }
 }

@@ -128,7 +128,7 @@ impl Partitions {
                     continue;
                 }
                 match (is_wanted, self.entries.contains_key(&key)) {
-                    (true, false) => self.enter(key, Arc::clone(&topic.topic.name)),
+                    (true, false) => self.enter(node, key, Arc::clone(&topic.topic.name)),
                     (true, true) => self.apply_role(now, node, key, effects),
                     (false, true) => {
                         log_deleted(now.mono, node, &topic.topic.name, key, effects);
@@ -189,7 +189,7 @@ impl Partitions {
         }
     }
 
-    pub(super) fn enter(&mut self, key: PartitionKey, topic: Arc<str>) {
+    pub(super) fn enter(&mut self, node: &Node, key: PartitionKey, topic: Arc<str>) {
         if self.lifecycle.queue.stage >= Stage::Closing {
             return;
         }
@@ -205,6 +205,9 @@ impl Partitions {
         let log = Unopened { is_awaited, found, has_future, ..Unopened::default() };
         assert!(self.entries.insert(key, Entry::new(topic, log)).is_none(), "a partition has one entry");
         self.lifecycle.queue.waiting.push_back(key);
+        if !is_awaited {
+            self.maybe_choose_dir(node, key);
+        }
     }
 
     /// Changes a replica's state. A log that is no longer to be opened gives up what it was kept for.
@@ -259,6 +262,7 @@ impl Partitions {
     /// Gives a partition the role that the metadata has for it.
     pub(super) fn apply_role(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
+            self.maybe_resign_early(node, key);
             return self.check_writable(now, node, key, effects);
         };
         let Some(image) = node.image.partition(key.topic, key.partition).cloned() else { return };

@@ -61,7 +61,14 @@ impl Partitions {
                 }
                 Origin::New if self.maybe_defer_creation(key) => continue,
                 Origin::New => (self.choose_dir(node, key, &topic), None),
-                Origin::Existing(dir, directory) => (dir, Some(directory)),
+                Origin::Existing(dir, directory) => {
+                    if self.entries[&key].creation_dir().is_some() {
+                        // The replica has become electable while it was queued, so its old log is restored.
+                        self.count_in(key, None);
+                        self.reject_early(key, ErrorCode::NotLeaderOrFollower);
+                    }
+                    (dir, Some(directory))
+                }
             };
             self.transition(node, key, Transition::Attempt, effects);
             let token = self.begin(node, key, Operation::Open(dir));
@@ -82,6 +89,14 @@ impl Partitions {
         }
         clean_logs.submit(&mut self.lifecycle.queue, effects);
         new_logs.submit(&mut self.lifecycle.queue, effects);
+    }
+
+    /// Chooses the log dir of a replica that starts empty, so that requests find it while it is queued.
+    pub(super) fn maybe_choose_dir(&mut self, node: &Node, key: PartitionKey) {
+        let Some(topic) = node.topic(key.topic) else { return };
+        if let Origin::New = self.evidence(node, key, topic).origin() {
+            self.choose_dir(node, key, topic);
+        }
     }
 
     fn evidence<'a>(&'a self, node: &'a Node, key: PartitionKey, topic: &'a TopicEntry) -> Evidence<'a> {
@@ -260,10 +275,7 @@ impl Partitions {
             };
             effects.log(Level::Error, what, hole_fields(partition, hole));
         }
-        for waiting in early {
-            let response = self.handle_request(now, node, waiting.requester, key, waiting.request, effects);
-            self.responses.extend(response.map(|response| (waiting.requester, response)));
-        }
+        self.replay_early(now, node, (key, dir_index), early, effects);
         self.report_opened_dir(node, key, dir_index, is_whole, effects);
         if let Some(named) = absent_dir(node, key).filter(|_| is_new) {
             let what = "assigned log dir is not in log.dirs; created an empty log";

@@ -18,6 +18,7 @@ use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::io::{IoFailure, IoResult, Shortage, io_result};
 use crate::messages::job::JobResult;
 use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
 use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::partitions::maintenance::moves::Moves;
@@ -119,10 +120,22 @@ impl Partitions {
             let topic = Arc::clone(&self.entries[&key].topic);
             self.transition(node, key, Transition::Remove, effects);
             if is_wanted(node, key) {
-                self.enter(key, topic);
+                self.enter(node, key, topic);
+            } else if let Some(next) = node.topic_named(&topic).map(|it| PartitionKey { topic: it.id, ..key })
+                && is_wanted(node, next)
+            {
+                node.send(self.identity.owner(next), Mesh::NameFreed(next));
             }
         }
         self.next_bundle(now, node, effects);
+    }
+
+    /// Ends the backoff of a new log whose directory name a deleted topic has had.
+    pub fn on_name_freed(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        if self.entries.get(&key).is_some_and(|entry| entry.creation_dir().is_some()) {
+            self.lifecycle.queue.waiting.push_back(key);
+            self.open_next(now, node, effects);
+        }
     }
 
     /// Schedules a retry of blocked work on a partition's directory, and logs `what` if the failure persists.

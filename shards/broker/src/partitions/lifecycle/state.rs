@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use protocol::BrokerId;
 
-use super::early::EarlyRequest;
+use super::early::Early;
 use crate::node::found::FoundDir;
 use crate::partitions::partition::Partition;
 
@@ -68,8 +68,7 @@ pub struct Unopened {
     pub empty_replicas: (i32, Vec<BrokerId>),
     /// Consecutive attempts that found the directory blocked.
     pub tries_count: u8,
-    /// The requests that wait for the log, in arrival order.
-    pub(super) early: Vec<EarlyRequest>,
+    pub early: Early,
 }
 
 /// Why the controller must not rely on a replica whose log dir works.
@@ -79,13 +78,6 @@ pub struct Availability {
     pub is_emptied: bool,
     /// The log dir of a replica that cannot serve, and the cause (`unavailable`).
     pub offline: Option<(u16, Arc<str>)>,
-}
-
-impl Unopened {
-    /// Whether the log has no directory yet, and no attempt to create one has failed.
-    pub fn is_new(&self) -> bool {
-        self.found.is_none() && !self.has_failed && self.tries_count == 0
-    }
 }
 
 impl Entry {
@@ -138,6 +130,13 @@ impl Entry {
     pub fn pending(&self) -> Option<&Unopened> {
         let (ReplicaState::Waiting(log) | ReplicaState::Opening(log)) = &self.state else { return None };
         Some(log)
+    }
+
+    /// The log dir in which an empty log is about to be created, unless an attempt has failed.
+    pub fn creation_dir(&self) -> Option<u16> {
+        let log = self.pending()?;
+        self.counted_dir
+            .filter(|_| log.found.is_none() && !log.has_failed && log.availability.offline.is_none())
     }
 
     pub fn unopened(&mut self) -> Option<&mut Unopened> {

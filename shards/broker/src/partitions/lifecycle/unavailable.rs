@@ -51,10 +51,8 @@ impl Partitions {
             Occupant::Nothing | Occupant::Unknown => None,
         };
         match cause {
-            Some(cause) if is_wanted(node, key) => {
-                self.retry_unavailable(now, node, key, dir, &cause, effects)
-            }
-            Some(_) => self.leave(node, key, effects),
+            _ if !is_wanted(node, key) => self.leave(node, key, effects),
+            Some(cause) => self.retry_unavailable(now, node, key, dir, &cause, effects),
             None => {
                 let what = "partition directory still belongs to a deleted topic; retrying";
                 self.retry_with_backoff(now, node, key, what, effects);

@@ -404,7 +404,7 @@ impl Partitions {
             Timer::Removal => Retention::remove_due(self, now, node, effects),
             Timer::ProduceTimeout(key) => self.expire_produces(now, node, key),
             Timer::DeleteRecordsTimeout(key) => self.settle_leader(now, node, key),
-            Timer::EarlyProduceTimeout(key) => self.expire_early(now, key),
+            Timer::EarlyRequestTimeout(key) => self.expire_early(now, node, key),
             Timer::RetryVerification => self.retry_verifications(now, node),
             Timer::RetryOpen(key) => {
                 self.lifecycle.queue.waiting.push_back(key);

@@ -224,3 +224,14 @@ fn share_fetch_gets_small_ranges_from_the_tail_and_large_ones_from_the_file() {
     assert_eq!(members[0].fetch(&mut rig), "4-4");
     assert_eq!(rig.seen().tail_ranges_count, 2);
 }
+
+#[test]
+fn a_partition_whose_log_is_being_created_counts_as_empty_for_two_seconds() {
+    let mut rig = started(&[]);
+    rig.hold().jobs = true;
+    rig.apply(&[sim::rig::records::partition(TOPIC, PARTITIONS_COUNT, &[1], &[1], 1)]);
+    let mut member = Member::new(&mut rig, "a").of(&[PARTITIONS_COUNT]);
+    assert_eq!(member.fetch(&mut rig), "");
+    rig.pass(2_000);
+    assert_eq!(member.fetch(&mut rig), "p4:!6");
+}
