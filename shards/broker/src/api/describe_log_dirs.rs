@@ -39,11 +39,9 @@ use storage::names::DirName;
 
 use super::{Cx, Outcome};
 use crate::api::gather::{Finish, Gather};
-use crate::messages::client::Client;
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::job::JobQueue;
 use crate::messages::partition::{LogSize, ShardResponse};
-use crate::peers::CLIENT_ID_PREFIX;
 use crate::report::log_dir_name;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
@@ -51,8 +49,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::MALFORMED;
     };
     let is_empty = request.topics.as_ref().is_some_and(Vec::is_empty);
-    let is_from_node = (request.is_from_node || (is_empty && !request.include_strays && is_node(cx.client)))
-        && cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
+    let is_from_node = request.is_from_node && cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
     if is_from_node && is_empty {
         return probe(cx);
     }
@@ -94,12 +91,6 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         }
     }
     cx.wait_for(gather)
-}
-
-/// The probe of 0.2.0 has no tag. A user's client may have the same id, but names its own software.
-fn is_node(client: &Client) -> bool {
-    client.software.0 == "corelog"
-        && client.id.strip_prefix(CLIENT_ID_PREFIX).is_some_and(|id| id.parse::<u32>().is_ok())
 }
 
 /// A log dir in the response.

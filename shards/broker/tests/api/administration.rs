@@ -102,10 +102,10 @@ fn describe_log_dirs_treats_a_client_with_the_id_of_a_node_like_any_other() {
         let topics = vec![DescribableLogDirTopic { topic: "t".into(), partitions: vec![0] }];
         assert_eq!(describe(&mut rig, software, topics), (0, true));
     }
-    // Only the probe of a 0.2.0 node writes to the disk.
+    // Only another node's probe, which has a tag, writes to the disk.
     rig.fail_next(Kind::Write, ".probe-sync-0.tmp", Reason::Broken);
     assert_eq!(describe(&mut rig, "sarama", Vec::new()), (0, true));
-    assert_eq!(describe(&mut rig, "corelog", Vec::new()), (56, false));
+    assert_eq!(describe(&mut rig, "corelog", Vec::new()), (0, true));
 }
 
 #[test]
