@@ -137,6 +137,8 @@ pub struct Partition {
     /// Pending `acks=1` and `acks=all` requests, each ordered by end offset. The queues are separate so that
     /// `acks=1` never waits for replicas.
     produces: [VecDeque<Produce>; 2],
+    /// A role without a leader, and how many of those queues still complete in it (`held`).
+    leaderless: Option<(Role, usize)>,
     pub(super) watches: Vec<Watch>,
     pub(super) shard_watch: Option<Box<ShardWatch>>,
     /// A failed write or a follower's divergent tail is being truncated. No batch is planned meanwhile.
@@ -181,6 +183,7 @@ impl Partition {
             queued: VecDeque::new(),
             write_in_flight: None,
             produces: Default::default(),
+            leaderless: None,
             watches: Vec::new(),
             shard_watch: None,
             is_rolling_back: false,
@@ -637,6 +640,10 @@ impl Partition {
                     self.notify_subscribers(PartitionChange::Committed(end), responses);
                 }
             }
+            // No other replica can be elected, so what is written is committed.
+            Role::Follower(BrokerId::NONE, _) if self.leaderless == Some((self.role, 2)) => {
+                self.log.advance_high_watermark(self.safe_end().max(self.hw()));
+            }
             Role::Follower(..) => self.follow_leader(),
             Role::Offline => {}
         }
@@ -679,12 +686,16 @@ impl Partition {
             } else {
                 ErrorCode::NotLeaderOrFollower
             };
-            for produce in self.produces.iter_mut().flat_map(|queue| queue.drain(..)) {
+            let first = self.completing_count(role);
+            for produce in self.produces[first..].iter_mut().flat_map(|queue| queue.drain(..)) {
                 responses.push((produce.requester, produce.fail(code)));
             }
             responses.extend(
                 self.deletions.drain(..).map(|deletion| (deletion.requester, delete_records_error(code))),
             );
+            if first > 0 {
+                self.advance(responses);
+            }
         }
         self.notify_subscribers(self.current_state(), responses);
         self.fire_all(fired);
@@ -704,8 +715,8 @@ impl Partition {
         let is_written = self.queued.is_empty() || self.write_in_flight.is_some() || log.is_held();
         assert!(is_written, "{key:?}: batches wait for a write alone");
         for waiting in &self.produces {
-            let is_leader = matches!(self.role, Role::Leader(_));
-            assert!(is_leader || waiting.is_empty(), "{key:?}: a Produce is pending on a non-leader");
+            let may_wait = matches!(self.role, Role::Leader(_)) || self.completing_count(self.role) > 0;
+            assert!(may_wait || waiting.is_empty(), "{key:?}: a Produce is pending on a non-leader");
             assert!(waiting.iter().is_sorted_by_key(|produce| produce.end), "{key:?}: Produces out of order");
             assert!(waiting.iter().all(|produce| produce.end <= log.planned_end()), "{key:?}: rolled back");
             assert!(

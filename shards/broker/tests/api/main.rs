@@ -19,6 +19,7 @@ mod fetch_sessions;
 mod groups;
 mod idle_cost;
 mod idle_fetches;
+mod leaderless;
 mod log_dir_moves;
 mod maintenance;
 mod malformed_requests;

@@ -278,7 +278,7 @@ impl Partitions {
             self.in_doubt.push(key);
         }
         let (own, leads) = (self.identity.id, matches!(role, Role::Leader(_)));
-        if !leads {
+        if !leads && !partition.maybe_complete_without_leader(role, &image, own) {
             let is_offline = role == Role::Offline;
             let error =
                 if is_offline { ErrorCode::KafkaStorageError } else { ErrorCode::NotLeaderOrFollower };

@@ -10,20 +10,25 @@
 //! The same goes for any Produce with `acks=all` beside a follower on Kafka. As the successor, Kafka would
 //! forget the batch after five later ones, and reject its retry.
 //!
+//! If the controller elects no successor, the batches stay in the log, and an error would have them stored
+//! twice. So the Produces that need no other replica remain pending, and complete with their writes.
+//!
 //! Invariants:
-//! - A batch is acknowledged only if one response of a leader shows that its log has the batch's leader epoch
-//!   up to the batch's end. Its high watermark must have passed that end too, unless the Produce has `acks=1`
-//!   and that leader, as a follower, has fetched from that end or beyond. The response alone does not do: its
-//!   epoch end offset counts writes and syncs in flight, which may fail.
+//! - No batch is acknowledged without a leader unless the controller has decided that there is none.
+//! - A held batch is acknowledged only if one response of a leader shows that its log has the batch's leader
+//!   epoch up to the batch's end. Its high watermark must have passed that end too, unless the Produce has
+//!   `acks=1` and that leader, as a follower, has fetched from that end or beyond. The response alone does
+//!   not do: its epoch end offset counts writes and syncs in flight, which may fail.
 //! - Every held Produce gets a response within [`HOLD_MS_MAX`], and before the shard reports its logs closed.
 
 use std::collections::BTreeMap;
 
+use metadata::topics;
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Mono, Offset};
 use raft::bugs;
 use storage::names::DirName;
 
-use super::{Partition, Produce};
+use super::{Partition, Produce, Role};
 use crate::messages::effect::Effects;
 use crate::messages::ids::{PartitionKey, RequesterKind};
 use crate::messages::log::Level;
@@ -94,6 +99,32 @@ impl HeldProduces {
 }
 
 impl Partition {
+    /// Lets the pending Produces complete with their writes, if this leader has no successor. Returns whether
+    /// it does. `role` is this broker's next one, in `image`.
+    pub(in crate::partitions) fn maybe_complete_without_leader(
+        &mut self,
+        role: Role,
+        image: &topics::Partition,
+        own: BrokerId,
+    ) -> bool {
+        // A stalled broker that only assumes that it has no leader keeps its epoch (`quorum/stall.rs`). After
+        // more than one epoch, another broker may have led.
+        if let Role::Leader(epoch) = self.role
+            && let Role::Follower(BrokerId::NONE, next) = role
+            && (next.0 - 1 == epoch.0 || image.replicas == [own])
+            && image.isr.iter().all(|id| *id == own)
+            && !self.isr.is_suspended
+        {
+            let is_alone = image.elr.iter().chain(&image.last_known_elr).all(|id| *id == own);
+            self.leaderless = Some((role, if is_alone && self.min_isr() <= 1 { 2 } else { 1 }));
+        }
+        self.completing_count(role) > 0
+    }
+
+    pub(super) fn completing_count(&self, role: Role) -> usize {
+        self.leaderless.filter(|it| it.0 == role).map_or(0, |it| it.1)
+    }
+
     /// Takes the clients' pipelined Produces that a follower may have fetched, before this broker ceases to
     /// lead. Markers are left to fail: writing one twice does no harm.
     pub(in crate::partitions) fn hold_produces(
