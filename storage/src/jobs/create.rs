@@ -1,11 +1,13 @@
 //! Creates the directories of new partitions in bulk.
 //!
 //! CreateTopics waits for the partitions and syncs are slow, so nothing is synced per partition. Kafka does
-//! not start on an empty `partition.metadata`, so that file is synced before it is renamed into place. The
-//! topic's other partitions get hard links to it, which is safe because both Kafka and this broker replace
-//! the file to change it. One sync of the log dir makes the new names durable on filesystems that order
-//! changes; each log's first sync does so on all others.
+//! not start on an empty `partition.metadata`, so that file is synced before it is renamed into place. So is
+//! `leader-epoch-checkpoint`. Files with the same content are hard links to the first one, which is safe
+//! because both Kafka and this broker replace a file to change it. All contents are written before the first
+//! sync, so that one commit of the journal can cover them. One sync of the log dir makes the new names
+//! durable on filesystems that order changes; each log's first sync does so on all others.
 
+use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
@@ -13,7 +15,7 @@ use protocol::{LeaderEpoch, Offset, Uuid};
 
 use crate::checkpoint;
 use crate::epochs::Epochs;
-use crate::file::{Disk, OpenMode};
+use crate::file::{Disk, OpenMode, with_suffix};
 use crate::names;
 
 /// An empty partition to create.
@@ -28,16 +30,11 @@ pub struct NewPartition {
 /// Creates partitions in the existing log dir `root`, with a result for each. An existing directory is left
 /// unchanged (`AlreadyExists`), and a failed creation leaves no files.
 pub fn create_partitions(disk: &dyn Disk, root: &Path, partitions: &[NewPartition]) -> Vec<io::Result<()>> {
-    let mut template: Option<&NewPartition> = None;
-    let mut created = Vec::with_capacity(partitions.len());
-    for partition in partitions {
-        let like = template
-            .filter(|template| (template.topic_id, template.epoch) == (partition.topic_id, partition.epoch));
-        let result = create_one(disk, partition, like);
-        if result.is_ok() && like.is_none() {
-            template = Some(partition);
-        }
-        created.push(result);
+    let mut templates = Templates::new();
+    let mut created = Vec::from_iter(partitions.iter().map(|it| begin(disk, it, &mut templates)));
+    for (partition, result) in partitions.iter().zip(&mut created).filter(|(_, result)| result.is_ok()) {
+        *result =
+            finish(disk, partition, &templates).inspect_err(|_| remove_partial_dir(disk, &partition.path));
     }
     if created.iter().any(Result::is_ok)
         && let Err(error) = disk.sync_dir(root)
@@ -53,20 +50,41 @@ pub fn create_partitions(disk: &dyn Disk, root: &Path, partitions: &[NewPartitio
     created
 }
 
-fn create_one(disk: &dyn Disk, partition: &NewPartition, template: Option<&NewPartition>) -> io::Result<()> {
+/// The first file with each content.
+type Templates = BTreeMap<Vec<u8>, PathBuf>;
+
+fn files_of(partition: &NewPartition) -> [(PathBuf, Vec<u8>); 2] {
+    let topic = checkpoint::encode_partition_metadata(partition.topic_id);
+    [(names::PARTITION_METADATA, topic), (names::LEADER_EPOCHS, Epochs::of_new(partition.epoch).encode())]
+        .map(|(name, text)| (partition.path.join(name), text))
+}
+
+fn temporary(path: &Path) -> PathBuf {
+    with_suffix(path, ".tmp")
+}
+
+/// Creates the directory, and writes the contents that have no template yet under temporary names.
+fn begin(disk: &dyn Disk, partition: &NewPartition, templates: &mut Templates) -> io::Result<()> {
     disk.create_dir(&partition.path)?;
-    let put = |name: &str, text: &[u8]| {
-        let path = partition.path.join(name);
-        let linked = template.map(|template| disk.link(&template.path.join(name), &path));
-        // Some filesystems have no hard links, and all limit their number.
-        if matches!(linked, Some(Ok(()))) { Ok(()) } else { disk.write_whole(&path, text) }
-    };
-    let fill = || {
-        put(names::PARTITION_METADATA, &checkpoint::encode_partition_metadata(partition.topic_id))?;
-        put(names::LEADER_EPOCHS, &Epochs::of_new(partition.epoch).encode())?;
-        disk.open(&names::segment_path(&partition.path, Offset::ZERO, names::LOG), OpenMode::Create).map(drop)
-    };
-    fill().inspect_err(|_| remove_partial_dir(disk, &partition.path))
+    let new = Vec::from_iter(files_of(partition).into_iter().filter(|it| !templates.contains_key(&it.1)));
+    new.iter()
+        .try_for_each(|(path, text)| disk.open(&temporary(path), OpenMode::Truncate)?.write_at(text, 0))
+        .inspect_err(|_| remove_partial_dir(disk, &partition.path))?;
+    templates.extend(new.into_iter().map(|(path, text)| (text, path)));
+    Ok(())
+}
+
+fn finish(disk: &dyn Disk, partition: &NewPartition, templates: &Templates) -> io::Result<()> {
+    for (path, text) in files_of(partition) {
+        if templates[&text] == path {
+            disk.open(&temporary(&path), OpenMode::Write)?.sync_all()?;
+            disk.rename(&temporary(&path), &path)?;
+        } else if disk.link(&templates[&text], &path).is_err() {
+            // Some filesystems have no hard links, and the template's partition may have failed.
+            disk.write_whole(&path, &text)?;
+        }
+    }
+    disk.open(&names::segment_path(&partition.path, Offset::ZERO, names::LOG), OpenMode::Create).map(drop)
 }
 
 /// A partial directory would look like another topic's. Its files are deleted by name, because listing needs
@@ -75,6 +93,7 @@ fn remove_partial_dir(disk: &dyn Disk, dir: &Path) {
     let log = names::segment_file(Offset::ZERO, names::LOG);
     for name in [names::PARTITION_METADATA, names::LEADER_EPOCHS, &log] {
         let _ = disk.remove_file(&dir.join(name));
+        let _ = disk.remove_file(&temporary(&dir.join(name)));
     }
     let _ = disk.remove_dir_all(dir);
 }

@@ -52,6 +52,22 @@ fn partitions_of_a_topic_share_identical_files() {
 }
 
 #[test]
+fn leaders_and_followers_of_a_topic_cost_one_more_file() {
+    let operations = |epoch_of: fn(usize) -> Option<LeaderEpoch>| {
+        let (disk, mut new) = (disk(), partitions(50));
+        new.iter_mut().enumerate().for_each(|(index, partition)| partition.epoch = epoch_of(index));
+        assert!(create_partitions(&disk, Path::new(ROOT), &new).iter().all(Result::is_ok));
+        for partition in &new {
+            let text = disk.read_all(&partition.path.join("leader-epoch-checkpoint"), 99).unwrap();
+            assert_eq!(text, if partition.epoch.is_some() { &b"0\n1\n0 0\n"[..] } else { b"0\n0\n" });
+        }
+        disk.operations()
+    };
+    let mixed = operations(|index| (index % 3 == 0).then_some(LeaderEpoch(0)));
+    assert!(mixed <= operations(|_| None) + 5, "{mixed} operations");
+}
+
+#[test]
 fn a_crash_during_creation_leaves_no_partial_file() {
     let mut rng = Rng::new(1);
     for stop in 0..60 {
