@@ -96,6 +96,17 @@ fn delete_records_responds_once_the_log_start_is_durable() {
 }
 
 #[test]
+fn delete_records_rewrites_no_unchanged_checkpoint() {
+    let mut rig = ten();
+    assert_eq!(delete(&mut rig, "t", &[(0, 1)]), [(0, 0, 1)]);
+    for name in ["recovery-point", "replication", "cleaner"] {
+        rig.fail_always(Kind::NewFile, &format!("{name}-offset-checkpoint.tmp"));
+    }
+    assert_eq!(delete(&mut rig, "t", &[(0, 7)]), [(0, 0, 7)]);
+    assert_eq!(rig.disk().faults_met(), 0);
+}
+
+#[test]
 fn delete_records_waits_for_a_checkpoint_that_cannot_be_written_yet() {
     let mut rig = ten();
     rig.fail_always(Kind::NewFile, "");

@@ -1,5 +1,5 @@
 //! The checkpoint files of the log dirs that a shard owns, which is shard *dir mod shards*. Entries are
-//! merged as they arrive, and a file is rewritten in full if it has changed or a request waits for it.
+//! merged as they arrive, and a file is rewritten in full if it has changed.
 //!
 //! A job writes a temporary file, syncs it, renames it and syncs the directory. The job owns the table
 //! meanwhile, so the shard pays only for changed entries, and new entries wait for the next write. The clean
@@ -124,7 +124,8 @@ impl CheckpointTable {
         is_changed
     }
 
-    fn write(&self, disk: &dyn Disk, path: &Path, file: Checkpoint, is_awaited: bool) -> io::Result<()> {
+    /// Returns whether the file was written, which has synced the directory too.
+    fn write(&self, disk: &dyn Disk, path: &Path, file: Checkpoint, is_awaited: bool) -> io::Result<bool> {
         let pick = |offsets: &CheckpointOffsets| match file {
             Checkpoint::RecoveryPoint => offsets.recovery_point,
             Checkpoint::LogStart => offsets.log_start,
@@ -135,19 +136,18 @@ impl CheckpointTable {
         let rows =
             rows.filter_map(|((topic, partition), offsets)| Some((&**topic, *partition, pick(offsets)?)));
         let rows: Vec<_> = rows.collect();
+        // Each sync commits the file system's journal, which appends may wait for.
+        if dir::has_checkpoint(disk, path, file, rows.iter().copied()) {
+            return Ok(false);
+        }
         let write = || dir::write_checkpoint(disk, path, file, rows.iter().copied());
         if !is_awaited {
-            // Each sync commits the file system's journal, which appends may wait for.
-            return if dir::has_checkpoint(disk, path, file, rows.iter().copied()) {
-                Ok(())
-            } else {
-                write()
-            };
+            return write().map(|()| true);
         }
         // DeleteRecords, topic deletion and truncation free disk space but first wait for these files, so the
         // write may use the log dir's reserved space.
         let size_bytes = rows.iter().map(|(topic, ..)| topic.len() as u64 + NUMBERS_BYTES_MAX).sum();
-        replace_with_reserve(disk, path, size_bytes, &write)
+        replace_with_reserve(disk, path, size_bytes, &write).map(|()| true)
     }
 }
 
@@ -315,12 +315,15 @@ impl Dirs {
                     disk.sync_below(&path).map_err(never_retried)?;
                 }
                 let is_complete = table.0.values().all(|offsets| offsets.recovery_point.is_some());
+                let mut is_synced = false;
                 if is_complete || dir::has_recovery_points(disk, &path)? {
-                    table.write(disk, &path, Checkpoint::RecoveryPoint, is_awaited)?;
+                    is_synced = table.write(disk, &path, Checkpoint::RecoveryPoint, is_awaited)?;
                 }
-                table.write(disk, &path, Checkpoint::LogStart, is_awaited)?;
-                table.write(disk, &path, Checkpoint::HighWatermark, is_awaited)?;
-                table.write(disk, &path, Checkpoint::Cleaner, is_awaited)
+                for file in [Checkpoint::LogStart, Checkpoint::HighWatermark, Checkpoint::Cleaner] {
+                    is_synced |= table.write(disk, &path, file, is_awaited)?;
+                }
+                // An earlier job or run may have renamed an unchanged file, and not synced the directory.
+                if is_awaited && !is_synced { disk.sync_dir(&path) } else { Ok(()) }
             };
             let written = io_result(write()).map(|()| marker.is_some());
             JobResult::CheckpointsWritten(dir, written, table)
