@@ -115,6 +115,10 @@ impl Machine for Core {
         }
     }
 
+    fn first_event(&mut self) -> Option<Event> {
+        if let Self::Shard(shard) = self { shard.first_event() } else { None }
+    }
+
     fn tick(&mut self, now: Now, effects: &mut Effects) {
         match self {
             Self::Shard(shard) => shard.tick(now, effects),

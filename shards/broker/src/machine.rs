@@ -19,6 +19,11 @@ pub trait Machine {
     /// Handles one event and appends the resulting effects.
     fn handle(&mut self, now: Now, event: Event, effects: &mut Effects);
 
+    /// An event that must be handled before those that were collected for this pass.
+    fn first_event(&mut self) -> Option<Event> {
+        None
+    }
+
     /// Runs expired timers. Called when `deadline` has passed, and may be called at any time.
     fn tick(&mut self, now: Now, effects: &mut Effects);
 

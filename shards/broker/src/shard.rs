@@ -26,10 +26,12 @@ use crate::messages::event::Event;
 use crate::messages::ids::{CoreId, Issuer, RequestRef, Token};
 use crate::messages::io::IoResult;
 use crate::messages::job::JobResult;
+use crate::messages::mesh::{Mesh, MetadataUpdate};
 use crate::messages::peer::PeerError;
 use crate::messages::quota::QuotaKind;
 use crate::messages::security::SecurityValidator;
 use crate::messages::timer::Timer;
+use crate::node::newest::Subscription;
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
 use crate::partitions::maintenance::checkpoints::Dirs;
@@ -47,6 +49,7 @@ use crate::turn::Turn;
 /// The modules of one shard.
 pub struct Shard {
     node: Node,
+    metadata: Subscription,
     requests: Requests,
     partitions: Partitions,
     coordinators: Coordinators,
@@ -73,6 +76,7 @@ impl Shard {
         let for_coordinators = Rng::new(rng.next_u64());
         let node = Node::new(core, Arc::clone(&identity), rng);
         Self {
+            metadata: Subscription::new(&identity.shared.metadata),
             requests,
             partitions,
             coordinators: Coordinators::new(&node, for_coordinators),
@@ -113,6 +117,12 @@ impl Shard {
     #[must_use]
     pub fn partitions(&self) -> &Partitions {
         &self.partitions
+    }
+
+    /// Whether an update is to be applied. The shard has usually taken it before the quorum's message.
+    #[must_use]
+    pub fn is_news(&self, from: CoreId, update: &MetadataUpdate) -> bool {
+        from == self.node.core || self.node.metadata_offset < update.offset
     }
 
     /// For the simulator's coverage.
@@ -421,6 +431,12 @@ impl Machine for Shard {
             Event::Stop => {}
         }
         self.deliver(now, effects);
+    }
+
+    #[inline]
+    fn first_event(&mut self) -> Option<Event> {
+        let message = Mesh::MetadataPublished(self.metadata.take(&self.node.image)?);
+        Some(Event::Mesh { from: self.node.core, message })
     }
 
     fn tick(&mut self, now: Now, effects: &mut Effects) {

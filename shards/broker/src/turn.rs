@@ -43,6 +43,9 @@ pub fn run_pass<M: Machine>(
 ) -> (Mono, Worker) {
     debug_assert!(effects.list.is_empty() && effects.bytes.is_empty(), "the last pass has left effects");
     let mut laps = Laps::new(now.mono, clock);
+    if let Some(event) = machine.first_event() {
+        events.insert(0, event);
+    }
     for event in events.drain(..) {
         let worker = laps.worker_of(&event);
         laps.begin(worker);

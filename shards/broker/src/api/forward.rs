@@ -3,7 +3,8 @@
 //! The request body is checked to be decodable and forwarded unchanged. As in Kafka, it is retried while no
 //! controller responds, even after a disconnect that leaves its outcome unknown. After a minute, all its
 //! entries fail with REQUEST_TIMED_OUT. If the controller does not support the version, the connection is
-//! closed so that the client repeats ApiVersions.
+//! closed so that the client repeats ApiVersions. The response to a change arrives after the image that has
+//! it (`quorum/changes.rs`).
 
 use bytes::{Bytes, BytesMut};
 use metadata::controller;

@@ -74,7 +74,7 @@ pub enum Mesh {
     SnapshotStale(PartitionKey, Option<Box<NewRecords>>),
     FetchSession(SessionTransfer),
     Share(Box<ShareMessage>),
-    /// To every shard; to shard 0 alone if only the offset has changed.
+    /// To every shard that is not stuck (`node/newest.rs`); to shard 0 alone if only the offset has changed.
     MetadataPublished(Arc<MetadataUpdate>),
     /// To the owner of a new partition: the directory of a deleted topic no longer has its name.
     NameFreed(PartitionKey),

@@ -17,6 +17,7 @@ pub mod log_limiter;
 mod logger_names;
 pub mod loggers;
 pub mod moves;
+pub mod newest;
 pub mod old_clients;
 pub mod owners;
 pub mod quotas;
@@ -337,7 +338,7 @@ pub struct Node {
     pub outbox: VecDeque<(CoreId, Mesh)>,
     pub pending_moves: Vec<PendingMove>,
     pub scattered: moves::Scattered,
-    /// The shards that the watchdog has found stuck. They get no requests and no metadata.
+    /// The shards that the watchdog has found stuck. They get no requests.
     pub stuck_shards: Vec<CoreId>,
     by_name: Map<Arc<str>, Arc<TopicEntry>>,
     by_id: Map<Uuid, Arc<TopicEntry>>,

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize};
 use super::bucket::Bucket;
 use super::kafka_followers::KafkaFollowers;
 use super::moves::Loads;
+use super::newest::Newest;
 use super::old_clients::OldClients;
 use super::owners::Owners;
 use super::recovery_progress::RecoveryProgress;
@@ -26,6 +27,7 @@ pub struct Shared {
     pub retention_hold: RetentionHold,
     pub recovery: Arc<RecoveryProgress>,
     pub slow_broker: SlowBroker,
+    pub metadata: Newest,
     pub owners: Owners,
     pub replica_counts: ReplicaCounts,
     /// Bytes of cold reads that all shards hold between disks and sockets.
@@ -50,6 +52,7 @@ impl Shared {
             retention_hold: RetentionHold::default(),
             recovery: Arc::default(),
             slow_broker: SlowBroker::default(),
+            metadata: Newest::default(),
             owners: Owners::new(shards),
             replica_counts,
             cold_bytes: Arc::default(),

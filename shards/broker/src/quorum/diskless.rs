@@ -33,6 +33,7 @@ use crate::messages::peer::{Address, Peer, PeerError, PeerRequest};
 
 /// A parked Fetch would delay Raft's requests on the same connection, so the leader is polled.
 const POLL_INTERVAL_MS: i64 = 100;
+const NO_REPLICA: ReplicaKey = ReplicaKey { id: BrokerId::NONE, directory: Uuid::ZERO };
 
 pub(super) struct Diskless {
     replay: Replay,
@@ -99,26 +100,16 @@ impl Diskless {
     }
 
     fn request(&self, config: &RaftConfig) -> Request {
-        let (cluster_id, epoch) = (Some(config.cluster_id.clone()), self.epoch);
-        let replica = ReplicaKey { id: BrokerId::NONE, directory: Uuid::ZERO };
         match &self.download {
             Some((snapshot, bytes)) => Request::FetchSnapshot(FetchSnapshot {
-                cluster_id,
-                replica,
-                epoch,
+                cluster_id: Some(config.cluster_id.clone()),
+                replica: NO_REPLICA,
+                epoch: self.epoch,
                 snapshot: *snapshot,
                 position: bytes.len() as i64,
                 bytes_max: config.fetch_snapshot_bytes_max,
             }),
-            None => Request::Fetch(Fetch {
-                cluster_id,
-                replica,
-                epoch,
-                position: self.position,
-                wait_ms_max: 0,
-                bytes_max: config.fetch_bytes_max,
-                high_watermark: Offset::NONE,
-            }),
+            None => fetch_without_id(config, self.epoch, self.position, config.fetch_bytes_max),
         }
     }
 
@@ -170,6 +161,17 @@ impl Diskless {
         self.position = id;
         Ok(true)
     }
+}
+
+pub(super) fn fetch_without_id(
+    config: &RaftConfig,
+    epoch: LeaderEpoch,
+    position: LogPosition,
+    bytes_max: i32,
+) -> Request {
+    let (cluster_id, high_watermark) = (Some(config.cluster_id.clone()), Offset::NONE);
+    let replica = NO_REPLICA;
+    Request::Fetch(Fetch { cluster_id, replica, epoch, position, wait_ms_max: 0, bytes_max, high_watermark })
 }
 
 impl Quorum {

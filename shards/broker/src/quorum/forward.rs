@@ -46,6 +46,11 @@ pub struct Forwarding {
 }
 
 impl Forwarding {
+    /// Whether requests go to this node's own controller.
+    pub fn is_here(&self) -> bool {
+        self.active == Active::Here
+    }
+
     /// When the oldest deferred request times out.
     pub fn deadline(&self) -> Mono {
         self.deferred.front().map_or(Mono::NEVER, |deferred| deferred.until)
@@ -70,6 +75,7 @@ impl Quorum {
                 result: Err(PeerError::Unreachable),
             });
         }
+        let (core, token) = self.intercept_change((core, token), &request);
         let until = now.mono.after_ms(DEFERRED_MS_MAX);
         self.forwarding.deferred.push_back(Deferred { until, core, token, request });
         self.forward(now, effects);

@@ -6,10 +6,11 @@
 //!
 //! Invariants:
 //! - Raft effects are performed in order. An effect that must be durable blocks the later ones.
-//! - An image is published before any response that depends on it, on the same channels.
+//! - An image is published before any response that depends on it; `changes` has the exceptions.
 //! - Shards see only committed metadata.
 
 mod calls;
+mod changes;
 mod diskless;
 mod dynamic_configs;
 mod envelope;
@@ -209,7 +210,7 @@ pub struct Quorum {
     registration: registration::Registration,
     probes: probes::Probes,
     feed: publish::Feed,
-    withheld: publish::Withheld,
+    changes: changes::Changes,
     placement: placement::Placement,
     stall: stall::MetadataStall,
     space: space::Space,
@@ -252,7 +253,7 @@ impl Quorum {
             registration: registration::Registration::default(),
             probes: probes::Probes::default(),
             feed: publish::Feed::Waiting,
-            withheld: publish::Withheld::default(),
+            changes: changes::Changes::default(),
             stall: stall::MetadataStall::default(),
             space: space::Space::default(),
             diskless: None,
@@ -560,6 +561,9 @@ impl Machine for Quorum {
                 }
             }
             Event::Dialed { token, result } => self.on_probed(now, token, result, effects),
+            Event::PeerResponse { token, result } if self.changes.awaits(token) => {
+                effects.list.extend(self.changes.on_response(now.mono, token, result));
+            }
             Event::PeerResponse { token, result } => self.on_peer_response(now, token, result, effects),
             Event::Security(update @ SecurityUpdate::Resolved(_)) if self.identity.config.node.is_broker => {
                 self.node.on_security_update(update, effects);
@@ -662,7 +666,7 @@ impl Machine for Quorum {
         if let Some(lifecycle) = &mut self.lifecycle {
             lifecycle.finish(now, &mut self.node, effects);
         }
-        self.withheld.release(&self.node, effects);
+        self.release_changes(now.mono, effects);
         self.forward(now, effects);
         self.connections.expire_auth(now.mono, &mut self.node, effects);
         self.links.tick(now.mono, &mut self.node, effects);
@@ -708,6 +712,7 @@ impl Machine for Quorum {
             .min(self.links.deadline())
             .min(self.connections.auth_deadline())
             .min(self.forwarding.deadline())
+            .min(self.changes.deadline())
             .min(self.lifecycle.as_ref().map_or(Mono::NEVER, Lifecycle::deadline))
     }
 }

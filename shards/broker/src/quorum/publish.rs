@@ -4,7 +4,6 @@
 //! that have a new leader, or treat new partitions as strays. An image is current if it has this run's
 //! registration; a single-node cluster needs no such proof.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use metadata::cluster::Broker;
@@ -18,8 +17,8 @@ use super::{Quorum, recovery};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::CoreId;
 use crate::messages::mesh::{Mesh, MetadataUpdate};
+use crate::node::Identity;
 use crate::node::reconfigure::reconfigure_io;
-use crate::node::{Identity, Node};
 
 /// Whether the shards get the images.
 pub(super) enum Feed {
@@ -32,27 +31,6 @@ pub(super) enum Feed {
     Live,
     /// The shards have this image, in which the broker is fenced; see `stall`.
     SteppedDown(Arc<Image>),
-}
-
-/// Keeps images from stuck shards, whose channels would otherwise grow without a bound.
-#[derive(Default)]
-pub(super) struct Withheld {
-    newest: Option<Arc<Image>>,
-    /// The last image of each shard that has missed some.
-    shown: BTreeMap<CoreId, Arc<Image>>,
-}
-
-impl Withheld {
-    /// Sends one update to each shard that runs again.
-    pub(super) fn release(&mut self, node: &Node, effects: &mut Effects) {
-        let Some(image) = &self.newest else { return };
-        for (to, shown) in self.shown.extract_if(.., |shard, _| !node.is_stuck(*shard)) {
-            let (delta, offset) = (Delta::between(&shown, image), image.provenance.last);
-            let update = Arc::new(MetadataUpdate { image: Arc::clone(image), delta, offset });
-            // First, so that the shard has it before any other shard learns that it runs.
-            effects.list.insert(0, Effect::Mesh { to, message: Mesh::MetadataPublished(update) });
-        }
-    }
 }
 
 impl Feed {
@@ -215,15 +193,16 @@ impl Quorum {
         self.placement.place(&self.identity.shared.owners, &update.delta);
         // A NoOp record only advances the offset, which shard 0 reports in ApiVersions. The other shards
         // are not woken for it.
-        let count =
-            if matches!(self.feed, Feed::Live) && update.delta.is_empty() { 1 } else { self.identity.shards };
         let update = Arc::new(update);
-        let previous = self.withheld.newest.replace(Arc::clone(&update.image));
-        for to in (0..count).map(CoreId) {
-            if let Some(previous) = previous.as_ref().filter(|_| self.node.is_stuck(to)) {
-                self.withheld.shown.entry(to).or_insert_with(|| Arc::clone(previous));
-                continue;
-            }
+        let mut count = 1;
+        if !matches!(self.feed, Feed::Live) || !update.delta.is_empty() {
+            let newest = &self.identity.shared.metadata;
+            let number = newest.load().as_ref().map_or(1, |it| it.0 + 1);
+            newest.store(Some(Arc::new((number, Arc::clone(&update)))));
+            count = self.identity.shards;
+        }
+        // The channel of a stuck shard would grow without a bound. It is woken when it runs again.
+        for to in (0..count).map(CoreId).filter(|to| !self.node.is_stuck(*to)) {
             effects.push(Effect::Mesh { to, message: Mesh::MetadataPublished(Arc::clone(&update)) });
         }
     }

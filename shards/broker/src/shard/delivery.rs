@@ -298,6 +298,7 @@ impl Shard {
                 let (shares, mut turn) = self.shares(now, effects);
                 shares.handle(&mut turn, *message);
             }
+            Mesh::MetadataPublished(published) if !self.is_news(from, &published) => {}
             Mesh::MetadataPublished(published) => {
                 let before = Arc::clone(&self.node.layers);
                 let image = Arc::clone(&self.node.image);

@@ -27,6 +27,7 @@ mod metadata;
 mod metadata_cost;
 mod modern_groups;
 mod new_logs;
+mod newest_image;
 mod offsets;
 mod partition_deletion;
 mod placement;

@@ -21,10 +21,16 @@ pub(super) struct Watched<'a> {
 
 impl Machine for Watched<'_> {
     fn handle(&mut self, now: Now, event: Event, effects: &mut Effects) {
-        if let Event::Mesh { message: Mesh::MetadataPublished(published), .. } = &event {
+        if let Event::Mesh { from, message: Mesh::MetadataPublished(published) } = &event
+            && self.shard.is_news(*from, published)
+        {
             (self.look)(self.shard, &published.image);
         }
         self.shard.handle(now, event, effects);
+    }
+
+    fn first_event(&mut self) -> Option<Event> {
+        self.shard.first_event()
     }
 
     fn tick(&mut self, now: Now, effects: &mut Effects) {
