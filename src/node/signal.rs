@@ -1,8 +1,7 @@
-//! The first termination signal starts a controlled shutdown, and a second forces an exit. SIGQUIT only logs
-//! a thread dump.
+//! The first termination signal starts a controlled shutdown. Only a second SIGINT forces an exit: scripts
+//! repeat SIGTERM until the process is gone, and supervisors have SIGKILL. SIGQUIT only logs a thread dump.
 //!
-//! Signals within a second of the first are ignored: `timeout` signals its child and then the group, and a
-//! closing terminal sends SIGHUP right after a Ctrl-C.
+//! SIGINTs within a second of the first count as one, since `timeout` signals its child and then the group.
 //!
 //! One thread waits for them; nothing runs inside a signal handler. `block` must have been called before any
 //! other thread was started, except that of `Interruptible`.
@@ -13,7 +12,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// Signals this soon after the first are duplicates.
+/// SIGINTs this soon after the first are duplicates.
 const DUPLICATE_WINDOW: Duration = Duration::from_secs(1);
 
 /// A thread that leaves the termination signals unblocked, so that they end the process at once.
@@ -39,23 +38,27 @@ pub fn block() {
     os::block_signals();
 }
 
-/// Starts the signal thread. The receiver gets the number of the first signal; a later one ends the process.
+/// Starts the signal thread. The receiver gets the number of the first signal.
 pub fn listen() -> std::io::Result<Receiver<i32>> {
     let (first, receiver) = channel();
     std::thread::Builder::new().name("signals".into()).spawn(move || {
         let signal = wait_for_end();
-        log::info("stopping; another signal after one second forces an exit", &[("signal", &name(signal))]);
+        log::info("stopping; a second SIGINT forces an exit", &[("signal", &name(signal))]);
         // The receiver is gone if the node is already shutting down.
         let _ = first.send(signal);
-        let since = Instant::now();
-        let mut signal = wait_for_end();
-        while since.elapsed() < DUPLICATE_WINDOW {
-            log::debug("ignoring a signal within one second of the first", &[("signal", &name(signal))]);
-            signal = wait_for_end();
+        let mut first_interrupt = (signal == libc::SIGINT).then(Instant::now);
+        loop {
+            let signal = wait_for_end();
+            if signal == libc::SIGINT
+                && first_interrupt.get_or_insert_with(Instant::now).elapsed() >= DUPLICATE_WINDOW
+            {
+                break;
+            }
+            log::debug("ignoring a signal during the shutdown", &[("signal", &name(signal))]);
         }
-        log::warn("forced exit; the log dirs are not marked clean", &[("signal", &name(signal))]);
+        log::warn("forced exit; the log dirs are not marked clean", &[("signal", &"SIGINT")]);
         log::flush();
-        std::process::exit(128 + signal);
+        std::process::exit(128 + libc::SIGINT);
     })?;
     Ok(receiver)
 }

@@ -65,8 +65,7 @@ fn a_steady_produce_and_consume_load_logs_nothing() {
     // The log is written in order, so everything about the load precedes the message about the signal.
     assert!(node.stop().success());
     let log = node.log();
-    let running: Vec<&str> =
-        log.lines().take_while(|line| !line.contains("stopping; another signal")).collect();
+    let running: Vec<&str> = log.lines().take_while(|line| !line.contains("stopping; a second")).collect();
     let last = running.last().expect("the start is logged");
     assert!(
         ["became leader", "created topic", "msg=ready"].iter().any(|setup| last.contains(setup)),

@@ -198,7 +198,7 @@ fn sigquit_logs_a_thread_dump_at_any_log_level_and_the_node_goes_on() {
 }
 
 #[test]
-fn repeated_signal_forces_exit_during_shutdown() {
+fn second_sigint_forces_exit_during_shutdown() {
     let mut node = Node::up("forced", &[]);
     // The lease blocks the last step of shutdown, which writes the clean shutdown marker.
     let marker = node.data().join(".kafka_cleanshutdown");
@@ -206,7 +206,7 @@ fn repeated_signal_forces_exit_during_shutdown() {
     let lease = lease::take(&marker);
     node.signal("TERM");
     node.wait_until("it stops", |node| node.times_logged("stopping") > 0);
-    // Signals in the first second are ignored, and the process may exit before the last signal.
+    // SIGINTs within a second count as one, and the process may exit before the last signal.
     node.wait_until("it is forced to end", |node| {
         std::thread::sleep(Duration::from_millis(300));
         let _ = it::process::signal(node.pid().expect("it was started"), "INT");
@@ -215,4 +215,26 @@ fn repeated_signal_forces_exit_during_shutdown() {
     assert_eq!(node.wait().code(), Some(130), "{}", node.log());
     assert_eq!(std::fs::read(&marker).expect("there"), b"", "it is not marked clean");
     drop(lease);
+}
+
+#[test]
+fn repeated_sigterm_and_sighup_and_one_sigint_leave_a_shutdown_clean() {
+    let mut node = Node::format("repeated", &[]);
+    node.start_with(|command| _ = command.env("CORELOG_LOG", "debug"));
+    node.wait_until_it_serves();
+    let marker = node.data().join(".kafka_cleanshutdown");
+    std::fs::write(&marker, "").expect("writable");
+    let lease = lease::take(&marker);
+    node.signal("TERM");
+    node.wait_until("it stops", |node| node.times_logged("msg=\"stopping") > 0);
+    // Within a second, every signal is ignored.
+    std::thread::sleep(Duration::from_millis(1100));
+    for (count, signal) in (1..).zip(["TERM", "INT", "TERM"]) {
+        node.signal(signal);
+        node.wait_until("it ignores the signal", |node| node.times_logged("ignoring a signal") == count);
+    }
+    node.signal("HUP");
+    drop(lease);
+    assert!(node.wait().success(), "{}", node.log());
+    assert_ne!(std::fs::read(&marker).expect("there"), b"");
 }
