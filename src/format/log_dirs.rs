@@ -42,7 +42,7 @@ impl LogDirs {
         // A node cannot start without the metadata log dir and at least one log dir for partitions.
         let mut is_lost = |path: &Path, error: &io::Error| {
             let is_spare = path != Path::new(&node.metadata_log_dir) && lost_count + 1 < node.log_dirs.len();
-            let is_lost = is_spare && dir::is_failure(error);
+            let is_lost = is_spare && (dir::is_failure(error) || error.kind() == io::ErrorKind::InvalidData);
             if is_lost {
                 log::error(
                     "log dir failed; it is offline until restart",
@@ -151,7 +151,8 @@ fn unformatted(path: &Path) -> String {
 /// Checks that the disk works. Call it before locking, since closing `.lock` releases the lock.
 fn probe(dir: &Path) -> io::Result<()> {
     disk::open(&dir.join(names::LOCK), OpenMode::Create)?;
-    std::fs::read(dir.join(names::META_PROPERTIES)).map(drop)
+    let meta = MetaProperties::decode(&std::fs::read(dir.join(names::META_PROPERTIES))?);
+    meta.map(drop).map_err(|why| io::Error::new(io::ErrorKind::InvalidData, why))
 }
 
 fn take_lock(dir: &Path) -> Result<FileRef, String> {

@@ -146,11 +146,11 @@ pub fn has_recovery_points(disk: &dyn Disk, dir: &Path) -> io::Result<bool> {
 }
 
 /// Whether a startup error takes the log dir offline. The node continues with its other log dirs, as Kafka
-/// does.
+/// does. A missing file and a lack of resources are no failure of the disk.
 #[must_use]
 pub fn is_failure(error: &io::Error) -> bool {
-    // EIO, ENXIO, EACCES, ENODEV, EROFS, ENOTCONN, ESTALE, EUCLEAN.
-    matches!(error.raw_os_error(), Some(5 | 6 | 13 | 19 | 30 | 107 | 116 | 117))
+    // ENOENT, EINTR, EAGAIN, ENOMEM, ENFILE, EMFILE, EFBIG, ENOSPC, EDQUOT.
+    !matches!(error.raw_os_error(), None | Some(2 | 4 | 11 | 12 | 23 | 24 | 27 | 28 | 122))
 }
 
 /// Tests whether a log dir accepts a new file of `size_bytes`. The file is removed again; `number` keeps

@@ -188,6 +188,30 @@ fn startup_fails_if_log_dirs_miss_the_metadata_log() {
 }
 
 #[test]
+fn an_unusable_log_dir_is_offline_and_the_other_serves() {
+    let mut dirs = Dirs::new();
+    let partition = (0..PARTITIONS).find(|it| dirs.is_stored_in("a", *it)).expect("both have partitions");
+    rename(&dirs.path("b"), &dirs.path("x"));
+    for damage in [
+        "touch b",
+        "ln -s b b",
+        "mkdir -p b/meta.properties",
+        "cp -r x b; mkdir b/.lock",
+        "cp -r x b; echo version=x > b/meta.properties",
+        "cp -r x b; rm b/recovery-point-offset-checkpoint; mkdir b/recovery-point-offset-checkpoint",
+    ] {
+        let mut shell = Command::new("sh");
+        shell.args(["-ec", &format!("rm -rf b; {damage}")]).current_dir(dirs.folder.path());
+        assert!(shell.status().expect("it runs").success(), "{damage}");
+        std::fs::write(dirs.node.log_file(), "").expect("it can be written");
+        dirs.node.start();
+        dirs.node.wait_until(damage, |node| probe::end_offset_of(node.address(), "t", partition) == Some(1));
+        assert!(dirs.node.times_logged("log dir failed") > 0, "{damage}");
+        dirs.node.stop();
+    }
+}
+
+#[test]
 fn log_dirs_can_be_added_removed_or_moved() {
     let mut dirs = Dirs::new();
     dirs.set(&["a", "b", "c"], None);
