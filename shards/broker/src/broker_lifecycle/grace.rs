@@ -17,6 +17,8 @@ use metadata::config::static_config::StaticConfig;
 use metadata::delta::Delta;
 use protocol::{BrokerId, Mono, Offset};
 
+use crate::messages::effect::Effects;
+use crate::messages::log::Level;
 use crate::node::Node;
 
 /// A period ends so long before a timeout, to leave time for a heartbeat.
@@ -28,7 +30,8 @@ pub struct GracePeriods(BTreeMap<BrokerId, (Mono, Offset)>);
 
 impl GracePeriods {
     /// Returns whether periods have ended early because the last broker stops.
-    pub fn on_metadata(&mut self, now: Mono, node: &Node, delta: &Delta) -> bool {
+    pub fn on_metadata(&mut self, now: Mono, node: &Node, delta: &Delta, effects: &mut Effects) -> bool {
+        let own_end = self.end_of(node.identity.id);
         let (config, brokers) = (&node.identity.config, &node.image.brokers);
         let is_stopping = |id| brokers.get(&id).is_some_and(|it| it.in_controlled_shutdown && !it.fenced);
         for change in delta.topics.iter().flat_map(|topic| &topic.partitions) {
@@ -43,6 +46,10 @@ impl GracePeriods {
         }
         let is_last = !self.0.is_empty() && !brokers.values().any(|broker| broker.is_active());
         self.0.retain(|id, (end, _)| now < *end && is_stopping(*id) && !is_last);
+        if own_end <= now && now < self.end_of(node.identity.id) {
+            let fields = vec![("grace.ms", period_ms(config, true).to_string())];
+            effects.log(Level::Info, "handed over leaderships; waiting for clients to move", fields);
+        }
         is_last
     }
 

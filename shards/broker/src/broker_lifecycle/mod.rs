@@ -569,10 +569,17 @@ impl Lifecycle {
     }
 
     /// Sends an early heartbeat if the metadata change calls for one.
-    pub fn on_metadata(&mut self, now: Now, before: &Arc<Layers>, node: &Node, delta: &Delta) {
+    pub fn on_metadata(
+        &mut self,
+        now: Now,
+        before: &Arc<Layers>,
+        node: &Node,
+        delta: &Delta,
+        effects: &mut Effects,
+    ) {
         let layers = &node.layers;
         if matches!(self.state, State::Running | State::Leaving)
-            && self.grace.on_metadata(now.mono, node, delta)
+            && self.grace.on_metadata(now.mono, node, delta, effects)
         {
             self.leave_by = self.leave_by.min(now.mono.after_ms(LAST_APPROVAL_MS));
         }

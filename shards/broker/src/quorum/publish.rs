@@ -124,7 +124,7 @@ impl Quorum {
             return;
         }
         if let Some(lifecycle) = &mut self.lifecycle {
-            lifecycle.on_metadata(now, &layers, &self.node, &published.delta);
+            lifecycle.on_metadata(now, &layers, &self.node, &published.delta, effects);
         }
         let own = image.brokers.get(&identity.id);
         let change = published.delta.brokers.iter().find(|change| change.key == identity.id);

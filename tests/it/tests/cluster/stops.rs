@@ -28,4 +28,5 @@ fn a_stopping_broker_names_the_new_leader_to_a_new_connection() {
     });
     assert!(cluster[leader].wait().success());
     assert_eq!(cluster[leader].times_logged("timed out"), 0);
+    assert_eq!(cluster[leader].times_logged("waiting for clients to move"), 1);
 }
