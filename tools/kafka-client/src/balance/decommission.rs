@@ -18,6 +18,7 @@ use super::record::{self, Entry, Record};
 use super::snapshot::Snapshot;
 use super::status::{Event, State};
 use crate::admin::configs::{Op, Resource};
+use crate::drain::GRACE_PERIOD;
 use crate::failure::Exception;
 use planner::{Move, Reason};
 use std::collections::BTreeSet;
@@ -42,6 +43,7 @@ pub(super) struct Brokers {
     seen_marked: BTreeSet<i32>,
     cordon_tried: BTreeSet<i32>,
     has_checked_voters: bool,
+    empty_since_ms: Option<u64>,
 }
 
 impl Action {
@@ -81,6 +83,14 @@ impl Brokers {
         let (Task::Decommission(brokers), leaving) = (task, &snapshot.record.leaving) else { return false };
         self.seen_marked.extend(brokers.iter().filter(|id| leaving.contains(id)));
         self.seen_marked.difference(leaving).any(|id| snapshot.brokers.contains_key(id))
+    }
+
+    /// Reports that brokers can be stopped only once they have been empty for a grace period.
+    pub(super) fn delay_stop(&mut self, state: State, now_ms: u64) -> State {
+        let is_empty = matches!(state, State::AwaitingStop(_));
+        self.empty_since_ms = is_empty.then(|| self.empty_since_ms.unwrap_or(now_ms));
+        let is_early = self.empty_since_ms.is_some_and(|ms| now_ms < ms + GRACE_PERIOD.as_millis() as u64);
+        if is_early { State::Waiting("clients to move to the new leaders".to_owned()) } else { state }
     }
 
     pub(super) fn due(&self, task: &Task, snapshot: &Snapshot) -> Vec<Action> {

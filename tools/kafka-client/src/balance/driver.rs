@@ -189,6 +189,7 @@ impl Driver {
             Claim::Taken(holder) => self.wait_behind(admin, record, &holder, now_ms)?,
             Claim::Lost => (State::Incomplete, vec![SUPERSEDED.to_owned()]),
         };
+        let state = self.run.brokers.delay_stop(state, now_ms);
         let counts = self.run.progress.status(self.run.queue.pending(), now_ms);
         let mut imbalances = self.run.queue.imbalances();
         let has_window = self.task == Task::Balance && self.settings.traffic_window_ms.is_some();

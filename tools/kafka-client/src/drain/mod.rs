@@ -26,6 +26,7 @@ use crate::admin::topics::Reassignment;
 use crate::balance::{self, hidden_topics};
 use crate::cluster::{Cluster, Partition, Route};
 use crate::failure::Exception;
+use metadata::config::failover::GRACE_PERIOD_MS_MAX;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::Path;
@@ -33,6 +34,9 @@ use std::time::{Duration, Instant};
 
 /// How long a broker has to get a response from the controller before the next broker is tried.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A broker that leads nothing stops at once, so its clients must have moved before the operator stops it.
+pub(crate) const GRACE_PERIOD: Duration = Duration::from_millis(GRACE_PERIOD_MS_MAX as u64);
 
 /// How a drain or a restore ended.
 #[derive(Debug)]
@@ -63,7 +67,7 @@ pub fn drain(
         _ => {}
     }
     saved.brokers.insert(broker);
-    let (mut is_saved, mut unrecorded) = (false, None);
+    let (mut is_saved, mut unrecorded, mut grace_period) = (false, None, Duration::ZERO);
     let led = loop {
         let moving = reassignments(cluster)?;
         let mut led = partitions(cluster)?;
@@ -92,7 +96,9 @@ pub fn drain(
         }
         progress(wanted.len());
         reorder(cluster, &wanted)?;
+        grace_period = GRACE_PERIOD;
     };
+    std::thread::sleep(grace_period);
     let mut lines =
         vec![format!("{} partitions are noted in {file}, for corelog cluster restore.", saved.orders.len())];
     for (name, partition) in &led {

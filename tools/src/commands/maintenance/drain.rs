@@ -44,11 +44,7 @@ pub static RESTORE: Tool = tool(
 fn run_drain(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let (mut cluster, broker) = cluster_and_broker(options)?;
     let (end, file) = (deadline(options)?, file(options, &mut cluster, broker)?);
-    let mut grace_period = Duration::ZERO;
-    let report = drain(&mut cluster, broker, &file, end, &mut |_| grace_period = Duration::from_secs(2))?;
-    // A broker that leads nothing stops at once, so its clients must move before a script stops it.
-    std::thread::sleep(grace_period);
-    print(&report, streams)
+    print(&drain(&mut cluster, broker, &file, end, &mut drop)?, streams)
 }
 
 fn run_restore(options: &Options, streams: &mut Streams<'_>) -> Outcome {

@@ -599,3 +599,13 @@ fn a_lower_replication_factor_keeps_racks_even_unless_a_replica_is_offline() {
     fake.set_running(3, false);
     assert_eq!(plan(&mut fake), [[1, 2]]);
 }
+
+#[test]
+fn a_decommission_gives_clients_two_seconds_before_it_allows_the_stop() {
+    let (mut fake, mut driver) = (Fake::new(4), driver("one", Task::Decommission(vec![4])));
+    until(&mut fake, &mut driver, |it| matches!(&it.state, State::Waiting(what) if what.contains("clients")));
+    let since_ms = fake.now_ms;
+    assert_eq!(fake.load(4), (0, 0));
+    until(&mut fake, &mut driver, |status| status.state == State::AwaitingStop(vec![4]));
+    assert_eq!(fake.now_ms - since_ms, 2_000);
+}
