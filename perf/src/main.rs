@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use perf::generator::endpoint::Endpoint;
 use perf::measurements::beside::{self, Pace, Run};
-use perf::measurements::cluster::{controllers, failover, network, replicated, trouble};
+use perf::measurements::cluster::{controllers, failover, network, replicated, reset, trouble};
 use perf::measurements::headline::{self, ROWS, Row, keyed, pages};
 use perf::measurements::side_by_side::{self, Comparison};
 use perf::measurements::{
@@ -51,6 +51,7 @@ fn main() -> ExitCode {
             "replicated" => replicated(&options),
             "network" => network(&options),
             "failover" => failover(&options),
+            "reset" => reset(&options),
             "trouble" => trouble(&options),
             "background" => background(&options),
             "balance" => balance(&options),
@@ -608,6 +609,17 @@ fn failover(options: &Options<'_>) -> io::Result<()> {
         elections: options.number("--elections")?.unwrap_or(200),
     };
     options.conclude(&run.setup, failover::compare(&run))
+}
+
+fn reset(options: &Options<'_>) -> io::Result<()> {
+    let is_quick = options.has("--quick");
+    let run = reset::Run {
+        setup: options.setup()?,
+        baseline: options.baseline_with(baseline::ALL_CORES, if is_quick { 1.0 } else { 420.0 })?,
+        rounds: options.positive("--rounds", if is_quick { 1 } else { 3 })?,
+        resets: options.positive("--resets", if is_quick { 10 } else { 100 })?,
+    };
+    options.conclude(&run.setup, reset::compare(&run))
 }
 
 fn background(options: &Options<'_>) -> io::Result<()> {

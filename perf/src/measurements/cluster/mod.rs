@@ -8,6 +8,7 @@ mod fake_broker;
 pub mod network;
 pub(crate) mod partitions;
 pub mod replicated;
+pub mod reset;
 pub(crate) mod steady;
 pub mod trouble;
 
