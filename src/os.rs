@@ -71,16 +71,16 @@ pub fn try_lock(file: &File) -> io::Result<bool> {
     }
 }
 
-/// Whether another process holds the lock that [`try_lock`] takes. Does not acquire it, and needs a file that
-/// is open for reading.
-pub fn is_locked(file: &File) -> io::Result<bool> {
+/// The other process that holds the lock that [`try_lock`] takes. Its pid is not positive if it is outside
+/// this pid namespace. Does not acquire the lock, and needs a file that is open for reading.
+pub fn lock_holder(file: &File) -> io::Result<Option<i32>> {
     // SAFETY: `flock` is a plain C struct for which all zeros are valid.
     let mut lock: libc::flock = unsafe { std::mem::zeroed() };
     lock.l_type = libc::F_WRLCK as libc::c_short;
     lock.l_whence = libc::SEEK_SET as libc::c_short;
     // SAFETY: the descriptor is open for as long as `file` is borrowed, and `lock` outlives the call.
     if unsafe { libc::fcntl(file.as_raw_fd(), libc::F_GETLK, &raw mut lock) } == 0 {
-        return Ok(lock.l_type != libc::F_UNLCK as libc::c_short);
+        return Ok((lock.l_type != libc::F_UNLCK as libc::c_short).then_some(lock.l_pid));
     }
     Err(io::Error::last_os_error())
 }
@@ -149,14 +149,15 @@ pub fn end_with_parent(command: &mut std::process::Command) {
     }
 }
 
-/// Makes the child ignore SIGHUP, as `nohup` does.
-pub fn ignore_hangup(command: &mut std::process::Command) {
+/// Makes the child ignore SIGHUP, as `nohup` does. From Linux 5.11 on, it inherits no descriptor above 2.
+pub fn detach(command: &mut std::process::Command) {
     use std::os::unix::process::CommandExt;
-    // SAFETY: between fork and exec there is one system call, which involves no memory.
+    // SAFETY: between fork and exec there are two system calls, which involve no memory.
     unsafe {
-        command.pre_exec(|| match libc::signal(libc::SIGHUP, libc::SIG_IGN) {
-            libc::SIG_ERR => Err(io::Error::last_os_error()),
-            _ => Ok(()),
+        command.pre_exec(|| {
+            libc::syscall(libc::SYS_close_range, 3, libc::c_uint::MAX, libc::CLOSE_RANGE_CLOEXEC);
+            libc::signal(libc::SIGHUP, libc::SIG_IGN);
+            Ok(())
         });
     }
 }

@@ -13,7 +13,7 @@
 
 use crate::args::{Exit, Reader};
 use crate::cli::{self, Command};
-use crate::node::development;
+use crate::node::{STOP_TIMEOUT, development};
 use crate::settings::{self, Settings};
 use crate::start::container;
 use crate::{os, output};
@@ -38,8 +38,6 @@ Options:
 Exit code: 0 if a node was signalled, 1 if none was found.
 ";
 
-/// The 5 minutes of a controlled shutdown, and time to close the logs.
-const EXIT_TIMEOUT: Duration = Duration::from_secs(330);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Selects the nodes to stop; all of them by default.
@@ -100,7 +98,7 @@ pub fn run(wanted: &StopFilter) -> u8 {
         return output::print(&none, 1);
     }
     if !own.is_stop_script {
-        for process in wait_for_exit(signalled, EXIT_TIMEOUT) {
+        for process in wait_for_exit(signalled, STOP_TIMEOUT) {
             let line = format!("corelog: process {} ({}) is still running", process.pid, process.origin());
             output::print_error(&output::visible(&line));
         }
@@ -344,10 +342,10 @@ mod tests {
             |processes, timeout| Vec::from_iter(wait_for_exit(processes, timeout).iter().map(|it| it.pid));
         let gone = vec![process(killed, 0), process(running, 1)];
         children[1].kill().unwrap();
-        assert!(left(gone, EXIT_TIMEOUT).is_empty());
+        assert!(left(gone, STOP_TIMEOUT).is_empty());
         assert_eq!(left(vec![process(running, 1), process(running, 0)], POLL_INTERVAL), [running]);
         let init = Process { pid: 1, ..process(running, 0) };
-        assert_eq!(left(vec![init], EXIT_TIMEOUT), [1]);
+        assert_eq!(left(vec![init], STOP_TIMEOUT), [1]);
         for mut child in children {
             child.wait().unwrap();
         }

@@ -114,8 +114,12 @@ impl LogDirs {
 
     /// Whether Kafka or Corelog runs on a directory. Takes no lock.
     pub fn is_in_use(dir: &Path) -> bool {
-        let lock = std::fs::File::open(dir.join(names::LOCK));
-        lock.and_then(|file| os::is_locked(&file)).unwrap_or(false)
+        Self::holder(dir).is_some()
+    }
+
+    /// The process that runs on a directory, as [`os::lock_holder`] names it.
+    pub fn holder(dir: &Path) -> Option<i32> {
+        os::lock_holder(&std::fs::File::open(dir.join(names::LOCK)).ok()?).ok()?
     }
 
     /// Releases the locks and deletes their files, as Kafka's clean shutdown does. A file stays after a

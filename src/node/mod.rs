@@ -3,6 +3,7 @@
 //! Invariants: directories are locked before they are read, and released after all writers have stopped. The
 //! exit code is 0 only after a controlled shutdown.
 
+pub mod daemon;
 pub mod development;
 mod pod;
 mod remote_metadata;
@@ -24,16 +25,8 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
-/// Runs a node until shutdown, and returns the exit code.
-pub fn run_node(settings: Settings, is_script: bool) -> u8 {
-    match run(&settings, is_script, |_, _| {}) {
-        Ok(()) => 0,
-        Err(why) => {
-            log::error(&why, &[]);
-            1
-        }
-    }
-}
+/// The 5 minutes of a controlled shutdown, and time to close the logs.
+pub const STOP_TIMEOUT: Duration = Duration::from_secs(330);
 
 /// Runs a node until shutdown. `on_started` is called once the listeners are bound, before the logs are open.
 pub fn run(

@@ -1,6 +1,7 @@
 //! Emulates `kafka-server-start.sh`: `-daemon`, the files in `LOG_DIR`, the words in the process list, and
 //! the log messages that start scripts and test containers wait for.
 
+use super::daemon;
 use crate::settings::Settings;
 use crate::{log, os, output};
 use std::ffi::OsString;
@@ -8,14 +9,16 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::os::fd::AsFd;
 use std::os::unix::fs::MetadataExt;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::time::Duration;
 
 /// What a node adds to the command line of `kafka-server-start.sh`. Scripts search the process list for
 /// `kafka.Kafka`, and Kafka's stop script also for `java`. It has the form of an override, since the stop
 /// script of 0.2.0 finds only a node whose command line it can parse.
 pub const PROCESS_ARGUMENT: &str = "--override=without=java kafka.Kafka";
+
+/// A node reads its log dirs before it binds its ports, and a hung disk must not block `-daemon`.
+const BIND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Above this size `server.log` becomes `server.log.1`, replacing the previous one.
 const SERVER_LOG_BYTES_MAX: u64 = 100 << 20;
@@ -53,7 +56,7 @@ pub fn detach(is_script: bool) -> u8 {
     let dir = log_dir(is_script).unwrap_or_else(|| "logs".into());
     let out = dir.join("kafkaServer.out");
     match spawn(&dir, &out, is_script) {
-        Ok(()) => 0,
+        Ok(code) => code.unwrap_or(0),
         Err(error) => {
             let out = out.display();
             output::print_error(&format!(
@@ -64,22 +67,15 @@ pub fn detach(is_script: bool) -> u8 {
     }
 }
 
-fn spawn(dir: &Path, out: &Path, is_script: bool) -> io::Result<()> {
+fn spawn(dir: &Path, out: &Path, is_script: bool) -> io::Result<Option<u8>> {
     std::fs::create_dir_all(dir)?;
     let out = File::options().create(true).append(true).open(out)?;
-    let mut args = std::env::args_os();
-    let mut command = Command::new(std::env::current_exe()?);
-    command.arg0(args.next().unwrap_or_default()).args(args.filter(|arg| arg != "-daemon"));
-    if is_script {
-        // A script that waits for the start must not find the previous run's message. `server.log` keeps the
-        // history.
-        if out.metadata()?.is_file() {
-            out.set_len(0)?;
-        }
-        command.env("LOG_DIR", dir);
+    // A script that waits for the start must not find the previous run's message. `server.log` keeps the
+    // history.
+    if is_script && out.metadata()?.is_file() {
+        out.set_len(0)?;
     }
-    os::ignore_hangup(&mut command);
-    command.stdin(Stdio::null()).stdout(out.try_clone()?).stderr(out).process_group(0).spawn().map(drop)
+    daemon::start(Some(out), BIND_TIMEOUT, |command| _ = command.envs(is_script.then_some(("LOG_DIR", dir))))
 }
 
 /// `LOG_DIR`, or else `logs` in the installation whose `bin` holds the script.

@@ -6,7 +6,7 @@ pub mod strimzi;
 
 use crate::args::{Exit, Reader};
 use crate::log::{self, Format, Level};
-use crate::node::{self, signal, start_script};
+use crate::node::{self, daemon, signal, start_script};
 use crate::settings::Settings;
 use crate::{os, output};
 
@@ -21,7 +21,8 @@ starts in development mode: one node on 127.0.0.1:9092 that formats and uses ./d
 --override rsm.config.dir=FOLDER turns tiered storage on, with FOLDER as the remote store.
 
 Options:
-  -daemon               Run in the background, with the output in $LOG_DIR/kafkaServer.out (default: ./logs)
+  -daemon               Run in the background, with the output in $LOG_DIR/kafkaServer.out (default: ./logs).
+                        Returns once the node has bound its ports, or after 10 s; fails if it exits before
   --from-env            As in Kafka's container images: read KAFKA_* variables over FILE or a mounted
                         server.properties, and format new log directories
   --save PATH           With --from-env: write the resulting server.properties and start nothing
@@ -110,15 +111,17 @@ pub fn parse(words: &[String], is_script: bool) -> Result<(String, StartOptions)
 /// Runs a node, and returns the exit code.
 pub fn run(settings: Result<Settings, String>, options: &StartOptions) -> u8 {
     os::return_large_memory();
-    signal::block();
+    // Ctrl-C ends the wait for a daemon.
+    if !options.is_daemon {
+        signal::block();
+    }
     container::image::maybe_mark_started();
     if let Err(why) = log::init(options.log_level, options.log_format) {
         output::print_error(&why);
         return 1;
     }
     if options.is_daemon {
-        // The settings are also validated before detaching, since the background process cannot report errors
-        // to the caller.
+        // Invalid settings leave the output of the previous run as it is.
         return match settings.and_then(|settings| settings.check_supported().map(drop)) {
             Ok(()) => start_script::detach(options.is_script),
             Err(why) => {
@@ -130,13 +133,12 @@ pub fn run(settings: Result<Settings, String>, options: &StartOptions) -> u8 {
     if options.is_script {
         start_script::open_server_log();
     }
-    let code = match settings {
-        Ok(settings) => node::run_node(settings, options.is_script),
-        Err(why) => {
-            log::error(&why, &[]);
-            1
-        }
-    };
+    let on_started = |_: &_, _: &_| drop(daemon::report_started(""));
+    let result = settings.and_then(|settings| node::run(&settings, options.is_script, on_started));
+    if let Err(why) = &result {
+        log::error(why, &[]);
+        daemon::report_error(why);
+    }
     log::flush();
-    code
+    u8::from(result.is_err())
 }

@@ -6,11 +6,11 @@
 //!
 //! Invariants: a folder that holds anything else is never touched, and no node outlives this process.
 
-use super::resize::resize;
+use super::resize::{cluster_id, resize};
 use super::secure::{self, CLIENT_FILE, Secrets};
 use crate::admin::console_view::{PEERS, SECRET};
 use crate::format::{FormatArgs, Plan};
-use crate::node::signal;
+use crate::node::{daemon, signal};
 use crate::settings::{self, Settings};
 use crate::{admin, os, output};
 use client::{Connection, Security};
@@ -18,7 +18,10 @@ use protocol::Uuid;
 use std::fmt::Write as _;
 use std::fs::{File, TryLockError};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, ToSocketAddrs};
+use std::ops::Range;
+use std::os::linux::net::SocketAddrExt;
 use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::net::{self, UnixListener};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -29,22 +32,29 @@ pub const NODES_MAX: u16 = 32;
 const CONTROLLERS_MAX: u16 = 3;
 const PORT_DEFAULT: u16 = 9092;
 pub(super) const PORTS_PER_NODE: u16 = 10;
+/// Where `--port 0` looks: below the ephemeral ports, which a client could take while a node is down.
+const FREE_PORTS: Range<u16> = 10_000..20_000;
+/// The distance between the first ports of such clusters, which leaves room to add nodes.
+const BLOCK_SIZE: u16 = 50;
 pub(super) const FILE: &str = "server.properties";
 const LOG: &str = "server.log";
 /// An empty file in a new node's folder. The process that runs the cluster deletes it and starts the node.
 pub(super) const START_REQUEST: &str = "start";
+/// An empty file in the cluster's folder, which makes the process that runs the cluster stop it.
+pub(super) const STOP_REQUEST: &str = "stop";
 /// An empty file in the cluster's folder, until its first nodes are all formatted.
 const INCOMPLETE: &str = ".incomplete";
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The options of `cluster start`.
-#[derive(Debug, PartialEq)]
+#[derive(Debug, Default, PartialEq)]
 pub struct ClusterOptions {
     pub count: Option<u16>,
     pub dir: String,
     pub port: Option<u16>,
     pub is_secure: bool,
+    pub is_daemon: bool,
     pub overrides: Vec<(String, String)>,
 }
 
@@ -58,23 +68,38 @@ struct Node {
     process: Child,
 }
 
-/// Runs until a signal arrives or all nodes have exited. Returns the exit code.
+/// Runs the cluster in a daemon, which has its own timeout unless its disk hangs. Returns the exit code.
+pub fn detach(spec: &ClusterOptions) -> Result<u8, String> {
+    let code = daemon::start(None, 2 * JOIN_TIMEOUT, |_| {});
+    code.map_err(|error| format!("cannot start in the background: {error}"))?
+        .ok_or_else(|| format!("the start has timed out; check the disk of {}", spec.dir))
+}
+
+/// Runs until a signal or a stop request arrives, or all nodes have exited. Returns the exit code.
 pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
-    let dir = std::path::absolute(&spec.dir).map_err(|error| format!("{}: {error}", spec.dir))?;
-    if File::open(&dir).is_ok_and(|dir| matches!(dir.try_lock(), Err(TryLockError::WouldBlock))) {
+    let failed = |error: std::io::Error| format!("{}: {error}", spec.dir);
+    let dir = std::path::absolute(&spec.dir).map_err(failed)?;
+    settings::check_list_item(&dir.join(""))
+        .map_err(|why| format!("{why}; nothing was touched. Pass another --dir"))?;
+    let is_new = !dir.exists();
+    let lock = std::fs::create_dir_all(&dir).and_then(|()| File::open(&dir)).map_err(failed)?;
+    if is_held(&lock) {
         return resize_running(spec, &dir).map(|()| 0);
     }
     signal::block();
     let (signal, signals) = channel();
     std::thread::spawn(move || while signal.send(os::wait_for_signal()).is_ok() {});
-    let folders = prepare(spec)?.into_iter();
-    // Without the lock the cluster still runs, but no node can be added meanwhile.
-    let _lock = File::open(&dir).inspect(|dir| drop(dir.try_lock()));
+    let folders = prepare(spec).inspect_err(|_| _ = is_new && std::fs::remove_dir(&dir).is_ok())?;
+    // A `cluster stop` that was interrupted leaves its request.
+    let _ = std::fs::remove_file(dir.join(STOP_REQUEST));
     let (client_file, security) = load_client(spec)?;
-    let mut nodes = folders.map(|folder| Node::start(folder, spec)).collect::<Result<Vec<_>, _>>()?;
-    let (count, mut is_ready, mut is_healthy) = (nodes.len(), false, true);
-    while is_healthy {
-        match signals.recv_timeout(POLL_INTERVAL) {
+    let (count, cluster) = (folders.len(), cluster_id(&load(&folders[0], &spec.overrides)?)?);
+    let start = |folder| Node::start(folder, spec).map_err(|why| output::print_error(&why)).ok();
+    let mut nodes: Vec<Node> = folders.into_iter().map_while(start).collect();
+    let (deadline, mut is_ready, mut is_healthy) = (Instant::now() + JOIN_TIMEOUT, false, true);
+    // No command could stop a cluster whose folder is gone.
+    while is_healthy && dir.exists() && !dir.join(STOP_REQUEST).exists() {
+        match signals.recv_timeout(if is_ready { POLL_INTERVAL } else { POLL_INTERVAL / 5 }) {
             // Each node logs a thread dump. One that is still starting has inherited the signal mask.
             Ok(libc::SIGQUIT) => {
                 nodes.iter().for_each(|node| drop(os::send_signal(node.process.id() as i32, libc::SIGQUIT)));
@@ -84,14 +109,24 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
         }
         nodes.retain_mut(Node::is_running);
         is_healthy = if is_ready { !nodes.is_empty() } else { nodes.len() == count };
-        let sees_all = |node: &Node| broker_ids(&node.address, &security).len() == count;
+        let sees_all = |node: &Node| broker_ids(&node.address, &security, &cluster).len() == count;
         if is_ready {
             let requested = existing_folders(&dir).into_iter().filter(|folder| take_start_request(folder));
-            let start = |folder| Node::start(folder, spec).map_err(|why| output::print_error(&why)).ok();
             nodes.extend(requested.filter_map(start));
         } else if is_healthy && nodes.iter().all(sees_all) {
             is_ready = true;
-            let _ = output::print(&welcome(&nodes, client_file.as_deref()), 0);
+            if daemon::is_detached() {
+                let addresses: Vec<&str> = nodes.iter().map(|node| &*node.address).collect();
+                // A caller that has gone would never stop the cluster.
+                is_healthy = daemon::report_started(&(addresses.join(",") + "\n")).is_ok();
+            } else {
+                let _ = output::print(&welcome(&nodes, client_file.as_deref()), 0);
+            }
+        } else if daemon::is_detached() && Instant::now() > deadline {
+            // A controlled shutdown would wait for whatever has held up the start.
+            nodes.iter_mut().for_each(|node| drop(node.process.kill()));
+            is_healthy = false;
+            daemon::report_error(&format!("the cluster does not serve after 60 s; see {}/*/{LOG}", spec.dir));
         }
     }
     // Brokers stop first, because controlled shutdown needs a controller.
@@ -116,9 +151,10 @@ fn resize_running(spec: &ClusterOptions, dir: &Path) -> Result<(), String> {
         ));
     }
     let (folders, (_, security)) = (prepare(spec)?, load_client(spec)?);
+    let cluster = cluster_id(&load(&folders[0], &[])?)?;
     for (id, folder) in (1..).zip(&folders).skip(count) {
         let (address, deadline) = (client_address(&load(folder, &[])?)?, Instant::now() + JOIN_TIMEOUT);
-        while !broker_ids(&address, &security).contains(&id) {
+        while !broker_ids(&address, &security, &cluster).contains(&id) {
             if Instant::now() > deadline {
                 return Err(format!(
                     "node {id} has not joined the cluster; see {}",
@@ -129,7 +165,20 @@ fn resize_running(spec: &ClusterOptions, dir: &Path) -> Result<(), String> {
         }
         let _ = output::print(&format!("Node {id} has joined the cluster at {address}.\n"), 0);
     }
+    let addresses = folders.iter().map(|folder| client_address(&load(folder, &[])?));
+    let _ = daemon::report_started(&(addresses.collect::<Result<Vec<_>, _>>()?.join(",") + "\n"));
     Ok(())
+}
+
+/// Whether a process runs the cluster in this folder.
+pub(super) fn is_running(dir: &Path) -> bool {
+    File::open(dir).is_ok_and(|dir| is_held(&dir))
+}
+
+/// Takes the lock unless another process has it. On a file system without locks the cluster still runs, but
+/// no other command reaches it.
+fn is_held(dir: &File) -> bool {
+    matches!(dir.try_lock(), Err(TryLockError::WouldBlock))
 }
 
 fn take_start_request(folder: &Path) -> bool {
@@ -147,7 +196,7 @@ pub(super) fn node_folder(dir: &Path, id: u16) -> PathBuf {
     dir.join(format!("node-{id}"))
 }
 
-fn existing_folders(dir: &Path) -> Vec<PathBuf> {
+pub(super) fn existing_folders(dir: &Path) -> Vec<PathBuf> {
     (1..=NODES_MAX).map(|id| node_folder(dir, id)).take_while(|folder| folder.join(FILE).exists()).collect()
 }
 
@@ -158,6 +207,23 @@ pub(super) fn load(folder: &Path, overrides: &[(String, String)]) -> Result<Sett
 pub(super) fn check_port(port: u16) -> Result<(), String> {
     let bound = TcpListener::bind((Ipv4Addr::LOCALHOST, port));
     bound.map(drop).map_err(|error| format!("cannot listen on port {port}: {error}"))
+}
+
+/// Returns the first port of `count` nodes whose ports are free. Until this process exits, an abstract socket
+/// per node keeps other clusters from choosing them too.
+fn reserve_ports(count: u16) -> Result<u16, String> {
+    let reserve = |port: u16| {
+        let name = net::SocketAddr::from_abstract_name(format!("corelog-cluster-{port}")).ok()?;
+        UnixListener::bind_addr(&name).ok().filter(|_| (port..port + 3).try_for_each(check_port).is_ok())
+    };
+    let blocks = FREE_PORTS.step_by(BLOCK_SIZE.into());
+    // A random start seldom takes the ports of a cluster that is being restarted.
+    let skipped_count = os::rng().below(blocks.len() as u64) as usize;
+    let found = blocks.clone().cycle().skip(skipped_count).take(blocks.len()).find(|first| {
+        let sockets: Option<Vec<_>> = (0..count).map(|node| reserve(first + PORTS_PER_NODE * node)).collect();
+        sockets.map(std::mem::forget).is_some()
+    });
+    found.ok_or_else(|| format!("no block of ports is free from {} to {}", FREE_PORTS.start, FREE_PORTS.end))
 }
 
 /// Returns the nodes' folders, which are created and formatted if missing.
@@ -182,7 +248,7 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
         let first = load(&found[0], &[])?;
         let has =
             |port: u16| first.config.node.listeners.iter().any(|at| i32::from(at.port) == i32::from(port));
-        if let Some(port) = spec.port.filter(|port| !has(*port)) {
+        if let Some(port) = spec.port.filter(|port| *port != 0 && !has(*port)) {
             output::print_error(&format!(
                 "corelog: --port {port} has no effect: the cluster in {} keeps its ports. Remove it, or pass another --dir",
                 spec.dir
@@ -191,8 +257,6 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
         resize(&dir, &found, spec.count.unwrap_or(found.len() as u16))?;
         return Ok(existing_folders(&dir));
     }
-    settings::check_list_item(&dir.join(""))
-        .map_err(|why| format!("{why}; nothing was touched. Pass another --dir"))?;
     let count = spec.count.unwrap_or(3);
     if std::fs::read_dir(&dir).is_ok_and(|mut entries| entries.next().is_some()) {
         return Err(format!(
@@ -200,7 +264,7 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
             spec.dir
         ));
     }
-    let port = spec.port.unwrap_or(PORT_DEFAULT);
+    let port = if spec.port == Some(0) { reserve_ports(count)? } else { spec.port.unwrap_or(PORT_DEFAULT) };
     // The ports are checked before the config files are written, because the files fix the cluster's ports
     // for all later starts.
     if !spec.overrides.iter().any(|(key, _)| key == "listeners") {
@@ -210,7 +274,6 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
         }
     }
     let mut rng = os::rng();
-    std::fs::create_dir_all(&dir).map_err(failed)?;
     File::create(dir.join(INCOMPLETE)).map_err(failed)?;
     let secrets = spec.is_secure.then(|| Secrets::create(&dir)).transpose()?;
     let (cluster_id, add_scram) =
@@ -360,13 +423,12 @@ fn client_address(settings: &Settings) -> Result<String, String> {
     Ok(format!("{}:{}", listener.host.as_deref().unwrap_or("127.0.0.1"), listener.port))
 }
 
-/// The unfenced brokers in a node's metadata. Empty if the node does not respond.
-fn broker_ids(address: &str, security: &Security) -> Vec<i32> {
+/// The unfenced brokers in a node's metadata. Empty unless a node of this cluster responds.
+fn broker_ids(address: &str, security: &Security, cluster: &str) -> Vec<i32> {
     let connection = Connection::connect_with(address, "corelog", Duration::from_secs(1), security);
-    let ids = connection.and_then(|mut connection| {
-        Ok(connection.metadata(Some(&[]))?.brokers.iter().map(|broker| broker.node_id).collect())
-    });
-    ids.unwrap_or_default()
+    let Ok(mut connection) = connection else { return Vec::new() };
+    let own = connection.metadata(Some(&[])).ok().filter(|it| it.cluster_id.as_deref() == Some(cluster));
+    own.iter().flat_map(|it| &it.brokers).map(|broker| broker.node_id).collect()
 }
 
 fn welcome(nodes: &[Node], client_file: Option<&Path>) -> String {
@@ -414,9 +476,9 @@ mod tests {
     fn a_dir_with_a_comma_is_rejected_before_anything_is_created() {
         let top = std::env::temp_dir().join(format!("corelog-comma-{}", std::process::id()));
         let dir = format!("{0}/a,{0}/b", top.display());
-        let spec =
-            ClusterOptions { count: Some(1), dir, port: None, is_secure: false, overrides: Vec::new() };
-        assert!(prepare(&spec).unwrap_err().contains("has a comma"));
+        assert!(
+            run(&ClusterOptions { dir, ..ClusterOptions::default() }).unwrap_err().contains("has a comma")
+        );
         assert!(!top.exists());
     }
 }

@@ -1,17 +1,18 @@
 //! Parses the subcommands of `corelog cluster` that `kafka-cluster.sh` does not have.
 //!
-//! `start` and `recover` work on directories and are implemented here. The subcommands for a running cluster
-//! are in `tools::commands::maintenance`.
+//! `start`, `stop` and `recover` work on directories and are implemented here. The subcommands for a
+//! running cluster are in `tools::commands::maintenance`.
 
 mod local;
 mod recover;
 mod resize;
 mod secure;
+mod stop;
 
 use crate::args::{self, Exit, Reader};
 use crate::{output, start};
 
-pub const HELPS: &[&str] = &[HELP, START, RECOVER];
+pub const HELPS: &[&str] = &[HELP, START, STOP, RECOVER];
 
 const HELP: &str = "\
 Run a local cluster, or maintain a running one
@@ -20,6 +21,7 @@ Usage: corelog cluster COMMAND [OPTIONS]
 
 Commands:
   start            Run a cluster on this machine, for experiments and tests
+  stop             Stop a cluster that `start` runs
   status           Show brokers, quorum, disks, moves and problems
   balance          Even out replicas, leaders and load, as after adding a broker
   decommission     Move every replica off a broker, and unregister it
@@ -48,7 +50,9 @@ decommissioned. Both also work from a second terminal while the cluster runs.
 Options:
   -n NODES              Number of nodes, 1 to 32. Default: 3, or as many as DIR holds
   --dir DIR             Holds each node's server.properties, data and server.log. Default: ./cluster
-  --port PORT           The first node's client port. Default: 9092
+  --port PORT           The first node's client port, or 0 for free ports. Default: 9092
+  -daemon               Run in the background. Returns once the cluster serves, and prints only its
+                        bootstrap servers
   --secure              Create the cluster with TLS, SCRAM and ACLs. Writes DIR/admin.properties for clients
   --override KEY=VALUE  Override a setting on all nodes, for this run; repeatable
 
@@ -57,6 +61,17 @@ Default ports:
   1     9092     9093        9094
   2     9102     9103        9104
   3     9112     9113        9114
+";
+
+const STOP: &str = "\
+Stop a cluster that `corelog cluster start` runs
+
+Usage: corelog cluster stop [--dir DIR]
+
+Stops only the nodes in DIR, and waits for their exit. Their data stays. A stopped cluster is no error.
+
+Options:
+  --dir DIR  The cluster's directory. Default: ./cluster
 ";
 
 const RECOVER: &str = "\
@@ -71,9 +86,12 @@ Options:
   --force  Make this controller the only voter, with the metadata that it has
 ";
 
+const DIR_DEFAULT: &str = "cluster";
+
 #[derive(Debug, PartialEq)]
 pub enum Command {
     Start(local::ClusterOptions),
+    Stop(String),
     Recover { file: String, is_forced: bool },
 }
 
@@ -91,10 +109,13 @@ pub fn parse(words: &[String]) -> Result<Command, Exit> {
     match word.as_str() {
         "--help" | "-h" => Err(Exit::Help(HELP.into())),
         "start" => parse_start(rest),
+        "stop" => parse_stop(rest),
         "recover" => parse_recover(rest),
         _ => {
-            let known =
-                ["start", "recover"].into_iter().chain(maintenance_commands()).chain(kafkas_commands());
+            let known = ["start", "stop", "recover"]
+                .into_iter()
+                .chain(maintenance_commands())
+                .chain(kafkas_commands());
             let hint = args::suggestion(word, known);
             Err(args::usage_error(HELP, &format!("unknown command '{word}'{hint}")).into())
         }
@@ -116,7 +137,9 @@ fn maintenance_commands() -> impl Iterator<Item = &'static str> {
 /// Returns the exit code.
 pub fn run(command: &Command) -> u8 {
     let done = match command {
+        Command::Start(spec) if spec.is_daemon => local::detach(spec),
         Command::Start(spec) => local::run(spec),
+        Command::Stop(dir) => stop::run(dir.as_ref()).map(|()| 0),
         Command::Recover { file, is_forced } => {
             recover::run(file, *is_forced).map(|text| output::print(&text, 0))
         }
@@ -130,32 +153,36 @@ pub fn run(command: &Command) -> u8 {
 fn parse_start(words: &[String]) -> Result<Command, Exit> {
     args::check_help(START, words)?;
     let mut args = Reader::new(START, words);
-    let mut spec = local::ClusterOptions {
-        count: None,
-        dir: "cluster".into(),
-        port: None,
-        is_secure: false,
-        overrides: Vec::new(),
-    };
+    let mut spec = local::ClusterOptions { dir: DIR_DEFAULT.into(), ..Default::default() };
     let value = |args: &mut Reader<'_>| {
         args.maybe_value().map(str::to_owned).ok_or_else(|| args.invalid("needs a value"))
     };
-    let number = |args: &mut Reader<'_>, max: u16| {
+    let number = |args: &mut Reader<'_>, min: u16, max: u16| {
         let text = value(args)?;
-        let number = text.parse().ok().filter(|number| (1..=max).contains(number));
-        number.ok_or_else(|| args.invalid(&format!("must be a number from 1 to {max}, not '{text}'")))
+        let number = text.parse().ok().filter(|number| (min..=max).contains(number));
+        number.ok_or_else(|| args.invalid(&format!("must be a number from {min} to {max}, not '{text}'")))
     };
     while args.next().is_some() {
         match args.name() {
-            "-n" => spec.count = Some(number(&mut args, local::NODES_MAX)?),
+            "-n" => spec.count = Some(number(&mut args, 1, local::NODES_MAX)?),
             "--dir" => spec.dir = value(&mut args)?,
-            "--port" => spec.port = Some(number(&mut args, 65_000)?),
+            "--port" => spec.port = Some(number(&mut args, 0, 65_000)?),
+            "-daemon" if args.is_bare() => spec.is_daemon = true,
             "--secure" if args.is_bare() => spec.is_secure = true,
             "--override" => spec.overrides.push(start::read_override(&mut args)?),
             _ => return Err(args.unexpected()),
         }
     }
     Ok(Command::Start(spec))
+}
+
+fn parse_stop(words: &[String]) -> Result<Command, Exit> {
+    args::check_help(STOP, words)?;
+    let (mut args, mut dir) = (Reader::new(STOP, words), DIR_DEFAULT.to_owned());
+    while args.next().is_some() {
+        dir = if args.name() == "--dir" { args.value()? } else { return Err(args.unexpected()) };
+    }
+    Ok(Command::Stop(dir))
 }
 
 fn parse_recover(words: &[String]) -> Result<Command, Exit> {

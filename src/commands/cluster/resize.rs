@@ -168,7 +168,7 @@ fn newest_metadata(nodes: &[Settings]) -> Result<Image, String> {
     Ok(newest.unwrap_or_else(Image::empty))
 }
 
-fn cluster_id(node: &Settings) -> Result<String, String> {
+pub(super) fn cluster_id(node: &Settings) -> Result<String, String> {
     let meta = MetaProperties::read(metadata_dir(node))?;
     meta.map(|meta| meta.cluster_id).ok_or_else(|| format!("node {} is not formatted", node.config.node.id))
 }

@@ -4,6 +4,7 @@ mod accidents;
 mod balancer;
 mod balancing;
 mod configs;
+mod daemon;
 mod faults;
 mod full;
 mod hung_disk;

@@ -24,10 +24,8 @@ fn cluster_start_keeps_topics_across_a_restart() {
     // These ports are below those of all other tests.
     let is_free =
         |first: &u16| (*first..first + 50).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok());
-    let port = (12_000 + (std::process::id() % 100) as u16 * 50..19_000)
-        .step_by(50)
-        .find(is_free)
-        .expect("free ports");
+    let port =
+        (5_000 + (std::process::id() % 50) as u16 * 50..9_000).step_by(50).find(is_free).expect("free ports");
     let start = format!(
         "cluster start --dir {} --port {port} --override broker.session.timeout.ms=3000",
         folder.path().display()

@@ -137,6 +137,45 @@ fn a_daemon_with_a_missing_or_bad_file_fails_in_the_foreground() {
 }
 
 #[test]
+fn a_daemon_that_exits_before_it_has_bound_its_ports_fails_with_the_cause() {
+    let node = Node::format("early-exit", &[]);
+    let start = |args: &[&str]| {
+        let mut command = Command::new(binary());
+        command.args(["start", "-daemon"]).arg(node.properties()).args(args).env_remove("LOG_DIR");
+        command.current_dir(node.folder().path()).output().expect("it runs")
+    };
+    let assert_fails = |args: &[&str], words: &str| {
+        let output = start(args);
+        assert!(output.status.code() == Some(1) && stderr(&output).contains(words), "{output:?}");
+    };
+    assert_fails(&["--override", "log.dirs=unformatted"], "No readable meta.properties");
+    for address in [node.address(), node.controller()] {
+        let _taken = TcpListener::bind(address).expect("it is free");
+        assert_fails(&[], &address.to_string());
+    }
+    // It does not wait for a quorum, which this node will never have.
+    let voters =
+        format!("controller.quorum.voters=1@{},2@127.0.0.1:{}", node.controller(), free_ports::<1>()[0]);
+    let output = start(&["--override", &voters]);
+    assert!(output.status.success() && output.stdout.is_empty(), "{output:?}");
+    let _daemon = Daemon::of(node.properties());
+    assert!(TcpListener::bind(node.address()).is_err());
+    assert_fails(&[], "Failed to acquire lock");
+}
+
+#[test]
+fn a_daemon_on_a_hung_disk_does_not_block_its_caller() {
+    let node = Node::format("hung-daemon", &[]);
+    // Opening a FIFO blocks until it has a writer.
+    let meta = node.data().join("meta.properties");
+    std::fs::remove_file(&meta).expect("it is there");
+    assert!(Command::new("mkfifo").arg(meta).status().expect("it runs").success());
+    let output = script(node.folder()).arg("-daemon").arg(node.properties()).output().expect("it runs");
+    let _daemon = Daemon::of(node.properties());
+    assert!(output.status.success(), "{output:?}");
+}
+
+#[test]
 fn ineffective_variables_typos_and_reporters_are_warned_of_at_startup() {
     let settings = [
         ("log.retention.hour", "1"),

@@ -1,0 +1,34 @@
+//! `corelog cluster stop`: stops the cluster in one folder, and waits for its processes.
+//!
+//! It finds them by their locks, which end with a process, so there is no pid file that could be stale.
+
+use super::local::{POLL_INTERVAL, STOP_REQUEST, existing_folders, is_running};
+use crate::format::log_dirs::LogDirs;
+use crate::node::STOP_TIMEOUT;
+use crate::os;
+use std::path::Path;
+use std::time::Instant;
+
+/// Succeeds also if the cluster has stopped already.
+pub fn run(dir: &Path) -> Result<(), String> {
+    let (folders, request) = (existing_folders(dir), dir.join(STOP_REQUEST));
+    if folders.is_empty() {
+        return Err(format!("{} holds no cluster. Check --dir", dir.display()));
+    }
+    let deadline = Instant::now() + STOP_TIMEOUT;
+    while Instant::now() < deadline {
+        if is_running(dir) {
+            std::fs::write(&request, "").map_err(|error| format!("{}: {error}", request.display()))?;
+        } else {
+            let _ = std::fs::remove_file(&request);
+            // These nodes were restarted by hand.
+            let pids = Vec::from_iter(folders.iter().filter_map(|it| LogDirs::holder(&it.join("data"))));
+            if pids.is_empty() {
+                return Ok(());
+            }
+            pids.into_iter().filter(|pid| *pid > 0).for_each(|pid| drop(os::terminate(pid)));
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+    Err(format!("the cluster in {} is still running; see its nodes' server.log", dir.display()))
+}

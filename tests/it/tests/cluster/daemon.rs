@@ -1,0 +1,137 @@
+//! A cluster for a test run: `corelog cluster start -daemon --port 0` and `corelog cluster stop`.
+
+use it::binary;
+use it::cluster::{connect, corelog, wait_until};
+use it::folder::Folder;
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::process::Command;
+
+/// A cluster's folder, whose processes are killed when the test ends.
+struct Job(Folder);
+
+impl Job {
+    fn new() -> Self {
+        Self(Folder::new("job"))
+    }
+
+    fn run(&self, command: &str) -> Result<String, String> {
+        corelog(&format!("cluster {command} --dir {}/c", self.0.path().display()))
+    }
+
+    fn start(&self, options: &str) -> Vec<SocketAddr> {
+        let printed = self.run(&format!("start -daemon --port 0 {options}")).unwrap();
+        let line = printed.strip_suffix('\n').unwrap();
+        Vec::from_iter(line.split(',').map(|it| it.parse().unwrap_or_else(|_| panic!("{printed}"))))
+    }
+
+    fn stop(&self) {
+        assert_eq!(self.run("stop").as_deref(), Ok(""));
+        wait_until("no process is left", || self.pids("/c").is_empty());
+    }
+
+    /// The processes with an argument that starts with this path in the folder.
+    fn pids(&self, path: &str) -> Vec<String> {
+        let path = format!("\0{}{path}", self.0.path().display());
+        let all = std::fs::read_dir("/proc").unwrap().flatten();
+        let own = all.filter(|it| {
+            std::fs::read_to_string(it.path().join("cmdline")).is_ok_and(|it| it.contains(&path))
+        });
+        own.map(|it| it.file_name().to_string_lossy().into_owned()).collect()
+    }
+
+    fn kill(&self, path: &str) {
+        for pid in self.pids(path) {
+            let _ = it::process::signal(pid, "KILL");
+        }
+    }
+}
+
+impl Drop for Job {
+    fn drop(&mut self) {
+        self.kill("/c");
+    }
+}
+
+fn brokers_count(address: SocketAddr) -> usize {
+    let mut connection = connect(address).expect("the node serves");
+    connection.set_timeout(std::time::Duration::from_secs(30)).unwrap();
+    connection.metadata(Some(&[])).unwrap().brokers.len()
+}
+
+#[test]
+fn twenty_clusters_start_at_once_and_each_stops_alone() {
+    let jobs = [(); 20].map(|()| Job::new());
+    let servers = std::thread::scope(|scope| {
+        jobs.each_ref().map(|job| scope.spawn(|| job.start("-n 1")[0])).map(|it| it.join().unwrap())
+    });
+    assert_eq!(BTreeSet::from(servers).len(), 20);
+    for (job, server) in jobs.iter().zip(servers) {
+        assert_eq!(brokers_count(server), 1);
+        job.stop();
+        assert!(job.0.join("c/node-1/data/.kafka_cleanshutdown").exists());
+    }
+}
+
+#[test]
+fn a_daemon_cluster_grows_and_keeps_its_ports_across_a_stop_and_a_kill() {
+    let job = Job::new();
+    let first = job.start("-n 1");
+    assert!(job.run("start -daemon --port 0").unwrap_err().contains("already running"));
+    let servers = job.start("-n 2");
+    assert_eq!((servers[0], servers[1].port()), (first[0], first[0].port() + 10));
+    job.stop();
+    job.stop();
+    // An interrupted stop leaves this file.
+    job.0.file("c/stop", "");
+    assert_eq!(job.start("--override broker.session.timeout.ms=3000"), servers);
+    assert!(servers.iter().all(|server| brokers_count(*server) == 2));
+    job.kill("/c");
+    job.stop();
+}
+
+#[test]
+fn cluster_stop_also_stops_a_node_that_was_restarted_by_hand() {
+    let job = Job::new();
+    job.start("-n 1");
+    job.kill("/c/node-1");
+    wait_until("the cluster has ended", || job.pids("/c").is_empty());
+    let mut start = Command::new(binary());
+    start
+        .args(["start", "-daemon"])
+        .arg(job.0.join("c/node-1/server.properties"))
+        .env("LOG_DIR", job.0.path());
+    assert!(start.status().unwrap().success());
+    assert_eq!(job.pids("/c").len(), 1);
+    job.stop();
+}
+
+#[test]
+fn a_failed_daemon_cluster_names_the_cause_and_leaves_no_process() {
+    let (job, other) = (Job::new(), Job::new());
+    assert!(job.run("stop").unwrap_err().contains("holds no cluster"));
+    let assert_fails = |options: &str, words: &str| {
+        let error = job.run(&format!("start -daemon --port 0 -n 1 {options}")).unwrap_err();
+        assert!(error.contains(words), "{error}");
+        assert_eq!(job.pids("/c"), [""; 0]);
+    };
+    assert_fails("--override num.partitions=many", "Invalid value many");
+    assert_fails("--override authorizer.class.name=x.Y", "authorizer.class.name");
+    // The other cluster's responses must not pass for this one's.
+    let server = job.start("")[0];
+    job.stop();
+    other.run(&format!("start -daemon -n 1 --port {}", server.port())).unwrap();
+    assert_fails("", "in use");
+}
+
+#[test]
+fn a_daemon_cluster_holds_no_pipe_of_its_caller_and_ends_with_its_folder() {
+    let job = Job::new();
+    let script = r#"servers=$("$0" cluster start -daemon --port 0 --dir "$1" 3>&1 2>&1) && echo "$servers""#;
+    let done = Command::new("sh").args(["-c", script]).arg(binary()).arg(job.0.join("c")).output().unwrap();
+    let printed = String::from_utf8_lossy(&done.stdout);
+    let counts = printed.trim_end().split(',').map(|server| brokers_count(server.parse().unwrap()));
+    assert_eq!(Vec::from_iter(counts), [3; 3], "{done:?}");
+    std::fs::rename(job.0.join("c"), job.0.join("gone")).unwrap();
+    wait_until("no process is left", || job.pids("/c").is_empty());
+}
