@@ -7,6 +7,7 @@
 use crate::here;
 use crate::report::Report;
 use crate::secured::{SCRAM, data, scram_env};
+use it::folder::Folder;
 use it::node::{Node, SHARE_STATE_ON_ONE_NODE};
 use std::net::SocketAddr;
 use std::process::Command;
@@ -32,7 +33,26 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
             });
         }
     }
+    if only.is_empty() || only.contains(&"pytest") {
+        report.check("pytest", || pytest_example().map_err(|error| error.to_string()));
+    }
     report.close()
+}
+
+/// Runs the example of the manual, which starts a cluster of its own.
+fn pytest_example() -> Result<String, Box<dyn std::error::Error>> {
+    let page = std::fs::read_to_string(here().join("../../docs/test-your-application.md"))?;
+    let example = page.split("```").find_map(|block| block.strip_prefix("python\n")).ok_or("no example")?;
+    let folder = Folder::new("pytest");
+    folder.file("test_example.py", example);
+    std::os::unix::fs::symlink(it::binary().canonicalize()?, folder.join("corelog"))?;
+    let script = r#"pytest=$("$0" pytest) && PATH=$PWD:$PATH "$pytest" -q --basetemp=tmp test_example.py"#;
+    let mut shell = Command::new("sh");
+    let out =
+        shell.args(["-c", script]).arg(here().join("peer/clients")).current_dir(folder.path()).output()?;
+    let text = String::from_utf8_lossy(&[out.stdout, out.stderr].concat()).into_owned();
+    let is_stopped = folder.join("tmp/cluster0/node-1/data/.kafka_cleanshutdown").exists();
+    if out.status.success() && is_stopped { Ok(String::new()) } else { Err(text.into()) }
 }
 
 fn run_secured(login: &str, only: &[&str]) -> u32 {

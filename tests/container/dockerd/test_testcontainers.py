@@ -6,7 +6,7 @@ from pathlib import Path
 
 from dockerd.case import Case
 from dockerd.test_manual import block
-from engine import TIMEOUT_S, sh
+from engine import REPOSITORY, TIMEOUT_S, sh
 from testcontainers.community.kafka import KafkaContainer
 
 
@@ -27,6 +27,11 @@ class Testcontainers(Case):
                 print(file=java.stdin, flush=True)
             self.assertEqual(java.wait(TIMEOUT_S), 0)
         self.assertEqual(served, ["apache", "confluent", "zookeeper", "kraft"])
+
+    def test_the_manual_shows_what_these_tests_run(self):
+        page = (REPOSITORY / "docs/test-your-application.md").read_text()
+        self.assertIn(page.split("```java\n")[1].split("\n```")[0], Path(__file__).with_name("Modules.java").read_text())
+        self.assertIn('`KafkaContainer("corelog")`', page)
 
     def test_python_with_zookeeper(self):
         kafka = KafkaContainer("corelog").start(TIMEOUT_S)

@@ -1,4 +1,4 @@
-//! Runs every `sh` block of the README, the quick start and the pages on queues, tiered storage,
+//! Runs every `sh` block of the README, the quick start and the pages on testing, queues, tiered storage,
 //! adding a broker and migration, in order.
 //!
 //! A `text` block after it is the expected output: its lines must appear in that order, and `...` matches
@@ -33,6 +33,23 @@ fn the_quick_start_runs_as_printed() {
 fn adding_and_removing_a_broker_runs_as_printed() {
     let end = Some("## Add or remove a controller");
     Reader::new(consecutive_ports(), None).follow_between("docs/cluster.md", "## Add a broker", end);
+}
+
+#[test]
+fn the_testing_page_runs_as_printed_and_with_all_its_settings() {
+    let page = read(&repository().join("docs/test-your-application.md"));
+    let (_, rest) = page.split_once("```sh\n").expect("it has the block");
+    let (script, _) = rest.split_once("```").expect("the block ends");
+    let rows = page.lines().filter(|line| line.starts_with("| "));
+    let settings = Vec::from_iter(rows.flat_map(|row| row.split('`')).filter(|word| word.contains('=')));
+    assert!(settings.len() > 10, "{settings:?}");
+    for options in [String::new(), format!(" --override {}", settings.join(" --override "))] {
+        let reader = Reader::new(0, None);
+        let output = reader.run_to_end(&script.replace("-daemon", &format!("-daemon{options}")));
+        assert_eq!(output, "Created topic orders.\n");
+        let log = read(&reader.folder.join("test-cluster/node-1/server.log"));
+        assert!(log.contains("msg=stopped") && !log.contains("setting"), "{log}");
+    }
 }
 
 #[test]
