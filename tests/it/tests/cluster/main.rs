@@ -5,6 +5,7 @@ mod balancer;
 mod balancing;
 mod configs;
 mod daemon;
+mod drains;
 mod faults;
 mod full;
 mod hung_disk;

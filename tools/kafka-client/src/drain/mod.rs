@@ -8,10 +8,12 @@
 //! - The order of a partition's replicas is in the file before it is changed, and in the cluster's record if
 //!   the brokers and the user's rights allow. Either is enough for a restore.
 //! - A restore keeps the saved order of topics that its user may not describe.
+//! - Neither command elects a drained broker while another replica can lead (`overlap.rs`).
 //! - A partition that is being reassigned, or has other replicas by now, is left as it is.
 
 mod file;
 mod isr;
+mod overlap;
 mod record;
 #[cfg(test)]
 mod stub_tests;
@@ -23,7 +25,7 @@ use crate::admin::offsets::{PartitionName, shown};
 use crate::admin::reassignment_plan::Assignment;
 use crate::admin::replicas::{describe_log_dirs, partitions};
 use crate::admin::topics::Reassignment;
-use crate::balance::{self, hidden_topics};
+use crate::balance::{self, Admin, hidden_topics};
 use crate::cluster::{Cluster, Partition, Route};
 use crate::failure::Exception;
 use metadata::config::failover::GRACE_PERIOD_MS_MAX;
@@ -34,6 +36,10 @@ use std::time::{Duration, Instant};
 
 /// How long a broker has to get a response from the controller before the next broker is tried.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(3);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// The polls for which a restore waits before it repeats a reassignment.
+const BACKOFF_COUNT: u32 = 5;
 
 /// A broker that leads nothing stops at once, so its clients must have moved before the operator stops it.
 pub(crate) const GRACE_PERIOD: Duration = Duration::from_millis(GRACE_PERIOD_MS_MAX as u64);
@@ -71,18 +77,23 @@ pub fn drain(
     let led = loop {
         let moving = reassignments(cluster)?;
         let mut led = partitions(cluster)?;
+        let others = overlap::align(cluster, broker, &mut saved, file, &led)?;
         let mut wanted = Assignment::new();
         for (name, partition) in led.iter().filter(|(name, _)| !moving.contains_key(name)) {
             // A follower moves to the end as well, or it would become leader when the next broker stops.
-            let is_ahead = partition.replicas.iter().rev().skip(1).any(|id| *id == broker);
-            if let Some(replicas) =
-                drained(partition, broker).filter(|_| is_ahead || partition.leader == broker)
-            {
+            let mut behind = partition.replicas.iter().skip_while(|id| **id != broker).skip(1).peekable();
+            let must_save = behind.peek().is_some() || partition.leader == broker;
+            if let Some(replicas) = drained(partition, broker, &others).filter(|_| must_save) {
                 if !saved.orders.get(name).is_some_and(|before| has_replicas(partition, before)) {
                     saved.orders.insert(name.clone(), partition.replicas.clone());
                     is_saved = false;
                 }
-                wanted.insert(name.clone(), replicas);
+                // Ahead of drained brokers it stays, or two drains at once would swap places for ever.
+                if [partition.leader, partition.replicas[0]].contains(&broker)
+                    || behind.any(|id| !others.contains(id))
+                {
+                    wanted.insert(name.clone(), replicas);
+                }
             }
         }
         led.retain(|_, partition| partition.leader == broker || partition.replicas.first() == Some(&broker));
@@ -102,7 +113,7 @@ pub fn drain(
     let mut lines =
         vec![format!("{} partitions are noted in {file}, for corelog cluster restore.", saved.orders.len())];
     for (name, partition) in &led {
-        let why = match (partition.replicas.len(), drained(partition, broker)) {
+        let why = match (partition.replicas.len(), drained(partition, broker, &BTreeSet::new())) {
             (1, _) => "it has no other replica",
             (_, None) => "no other replica is in sync",
             _ => "it is being reassigned, or the time was too short",
@@ -139,11 +150,13 @@ pub fn restore(
     end: Instant,
     progress: &mut dyn FnMut(usize),
 ) -> Result<Report, Exception> {
-    let mut saved = load_for_restore(cluster, broker, file)?;
-    let before = saved.orders.clone();
+    let (mut saved, mut backoff_count) = (load_for_restore(cluster, broker, file)?, 0);
     loop {
         let (moving, now) = (reassignments(cluster)?, partitions(cluster)?);
-        let mut wanted = before.clone();
+        let others = overlap::align(cluster, broker, &mut saved, file, &now)?;
+        let mut targets = saved.orders.clone();
+        targets.values_mut().for_each(|replicas| replicas.sort_by_key(|id| others.contains(id)));
+        let mut wanted = targets.clone();
         wanted.retain(|name, replicas| {
             now.get(name)
                 .is_some_and(|now| !moving.contains_key(name) && needs_restore(now, replicas, broker))
@@ -156,14 +169,15 @@ pub fn restore(
         }
         if pending.is_empty() {
             let mut lines = Vec::new();
-            for (name, replicas) in &before {
+            for (name, replicas) in &targets {
                 if now.get(name).is_some_and(|now| now.replicas != *replicas) {
                     lines.push(format!("{} was reassigned meanwhile, and stays as it is.", shown(name)));
                 }
             }
-            saved.orders.retain(|name, _| !now.contains_key(name));
-            retain_hidden(cluster, &mut saved.orders)?;
-            if let remaining_count @ 1.. = saved.orders.len() {
+            targets.retain(|name, _| !now.contains_key(name));
+            retain_hidden(cluster, &mut targets)?;
+            if let remaining_count @ 1.. = targets.len() {
+                saved.orders.retain(|name, _| targets.contains_key(name) || saved.brokers.len() > 1);
                 let warning = save(cluster, broker, &mut saved, file)?;
                 lines.push(format!(
                     "{remaining_count} partitions are not restored, because you are not authorized to describe their \
@@ -171,18 +185,26 @@ pub fn restore(
                 ));
                 return Ok(Report { remaining_count, is_complete: false, lines, warning });
             }
-            let warning = delete(cluster, &saved, file)?;
+            saved.brokers.retain(|id| others.contains(id));
+            let warning = delete(cluster, broker, &saved, file)?;
+            // Of two restores at once, each may have kept the other's broker at the end.
+            if !others.is_subset(&overlap::align(cluster, broker, &mut saved, file, &now)?) {
+                continue;
+            }
             let count = now.values().filter(|partition| partition.leader == broker).count();
             lines.push(format!("Broker {broker} leads {count} partitions."));
             return Ok(Report { remaining_count: 0, is_complete: true, lines, warning });
         }
         if Instant::now() > end {
-            // A later run must not repeat what is done: another broker may be restored in between.
+            // A later run must not repeat what is done: the order may be changed in between.
             saved.orders.retain(|name, replicas| {
                 wanted.contains_key(name) || now.get(name).is_none_or(|now| now.replicas != *replicas)
             });
-            let warning =
-                if saved.orders == before { None } else { save(cluster, broker, &mut saved, file)? };
+            let warning = if saved.orders.len() == targets.len() {
+                None
+            } else {
+                save(cluster, broker, &mut saved, file)?
+            };
             let line = if let Some(error) = request_error {
                 let cause = error.cause.as_deref().unwrap_or(&error).message();
                 format!(
@@ -200,7 +222,19 @@ pub fn restore(
             });
         }
         progress(pending.len());
-        reorder(cluster, &wanted)?;
+        // Another restore may want this broker at the end. The one whose order was overwritten backs off, so
+        // that the other can finish.
+        let is_in_order = wanted.iter().all(|(name, replicas)| now[name].replicas == *replicas);
+        if is_in_order && !wanted.is_empty() {
+            cluster.through_one_broker(|cluster| cluster.elect(&Vec::from_iter(wanted.keys().cloned())))?;
+        }
+        if is_in_order || backoff_count > 0 && !others.is_empty() {
+            backoff_count = if is_in_order { BACKOFF_COUNT } else { backoff_count - 1 };
+            std::thread::sleep(POLL_INTERVAL);
+        } else {
+            backoff_count = BACKOFF_COUNT;
+            reorder(cluster, &wanted)?;
+        }
     }
 }
 
@@ -318,10 +352,17 @@ fn save(
     saved.write(file).map(|()| None)
 }
 
-/// Deletes the record, then the file. Returns a warning if a record is left.
-fn delete(cluster: &mut Cluster, saved: &DrainFile, file: &str) -> Result<Option<String>, Exception> {
-    let deleted = saved.brokers.iter().try_for_each(|broker| record::write(cluster, *broker, None));
-    if let Err(error) = std::fs::remove_file(file)
+/// Deletes the record, then the file unless it names further brokers. Returns a warning if a record is left.
+fn delete(
+    cluster: &mut Cluster,
+    broker: i32,
+    saved: &DrainFile,
+    file: &str,
+) -> Result<Option<String>, Exception> {
+    let deleted = record::write(cluster, broker, None);
+    if !saved.brokers.is_empty() {
+        saved.write(file)?;
+    } else if let Err(error) = std::fs::remove_file(file)
         && error.kind() != ErrorKind::NotFound
     {
         return Err(Exception::terse(format!("{file}: {error}")));
@@ -374,15 +415,14 @@ fn has_replicas(partition: &Partition, replicas: &[i32]) -> bool {
     partition.replicas.len() == replicas.len() && replicas.iter().all(|id| partition.replicas.contains(id))
 }
 
-/// Reorders the replicas with an in-sync replica first and the broker last. `None` if no other replica is in
-/// sync.
-fn drained(partition: &Partition, broker: i32) -> Option<Vec<i32>> {
+/// Reorders the replicas with an in-sync replica first, and the `others` that are drained and then the broker
+/// last. `None` if no other replica is in sync.
+fn drained(partition: &Partition, broker: i32, others: &BTreeSet<i32>) -> Option<Vec<i32>> {
     let mut replicas = partition.replicas.clone();
-    replicas.sort_by_key(|id| (*id == broker, !partition.isr.contains(id)));
-    replicas
-        .first()
-        .is_some_and(|first| *first != broker && partition.isr.contains(first))
-        .then_some(replicas)
+    replicas.sort_by_key(|id| (*id == broker, others.contains(id)));
+    let leader_index = replicas.iter().position(|id| *id != broker && partition.isr.contains(id))?;
+    replicas[..=leader_index].rotate_right(1);
+    Some(replicas)
 }
 
 /// Whether the partition still has its original replicas, but not yet their order or this leader.
@@ -395,7 +435,7 @@ fn needs_restore(now: &Partition, before: &[i32], broker: i32) -> bool {
 /// later.
 fn reorder(cluster: &mut Cluster, wanted: &Assignment) -> Result<(), Exception> {
     cluster.through_one_broker(|cluster| balance::reorder(cluster, wanted))?;
-    std::thread::sleep(Duration::from_millis(200));
+    std::thread::sleep(POLL_INTERVAL);
     Ok(())
 }
 
@@ -421,10 +461,14 @@ mod tests {
 
     #[test]
     fn drain_moves_leadership_only_to_an_in_sync_replica() {
-        assert_eq!(drained(&partition(&[1, 2, 3], &[1, 2, 3]), 1), Some(vec![2, 3, 1]));
-        assert_eq!(drained(&partition(&[1, 2, 3], &[1, 3]), 1), Some(vec![3, 2, 1]));
-        assert_eq!(drained(&partition(&[1, 2, 3], &[1]), 1), None);
-        assert_eq!(drained(&partition(&[1], &[1]), 1), None);
+        let drained = |replicas, isr| drained(&partition(replicas, isr), 1, &[4].into());
+        assert_eq!(drained(&[1, 2, 3], &[1, 2, 3]), Some(vec![2, 3, 1]));
+        assert_eq!(drained(&[1, 2, 3], &[1, 3]), Some(vec![3, 2, 1]));
+        assert_eq!(drained(&[1, 2, 3], &[1]), None);
+        assert_eq!(drained(&[1], &[1]), None);
+        // Broker 4 is drained.
+        assert_eq!(drained(&[1, 4, 3], &[1, 4, 3]), Some(vec![3, 4, 1]));
+        assert_eq!(drained(&[1, 3, 4], &[1, 4]), Some(vec![4, 3, 1]));
     }
 
     #[test]
