@@ -158,6 +158,7 @@ mod tests {
             syncs: Histogram::default(),
             fetches_expired: 0,
             produces_expired: 0,
+            expired: Default::default(),
             replication: Default::default(),
             follower_fetches: Default::default(),
             closed_without_response: 0,
