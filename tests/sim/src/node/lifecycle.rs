@@ -31,7 +31,7 @@ impl Machine for LifecycleHost {
             Event::Mesh { message: Mesh::MetadataPublished(published), .. } => {
                 let layers = Arc::clone(&self.node.layers);
                 self.node.publish(&published);
-                self.lifecycle.on_metadata(now, &layers, &self.node, &published.delta);
+                self.lifecycle.on_metadata(now, &layers, &self.node, &published.delta, effects);
             }
             event => self.unhandled.push(event),
         }
