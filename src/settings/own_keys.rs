@@ -35,7 +35,7 @@ pub const OWN_KEYS: &[(&str, &str, &str)] = &[
     (java::ENABLE, "`true`", "Whether the [ports that Java options name](java-ports.md) open: JMX, the JMX exporter's, Jolokia's"),
     (java::ALLOW_INSECURE, "`false`", "Whether those ports may lack a password or TLS that the admin or metrics listener has"),
     (LAG_SERIES, "`2000`", "For how many pairs of group and topic a broker reports the lag; 0 turns it off"),
-    (web::ENABLE, "`true`", "Whether the admin listener serves the web console"),
+    (web::ENABLE, "`true`", "Whether the admin listener serves the web console. Without a sign-in, it serves records only if this key, `changes` or `remote` is set to `true`"),
     (web::CHANGES, "`false`", "Whether the console may change the cluster. Development mode and `cluster start` set it"),
     (web::REMOTE, "`false`", "Whether the console serves other hosts and proxies, not only `127.0.0.1` and `::1`"),
     (web::HOSTS, "None", "Host names under which the console is served, beside `localhost`, IP addresses and the node's own"),

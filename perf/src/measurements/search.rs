@@ -75,6 +75,7 @@ pub fn measure(setup: &Setup, scale: Scale) -> io::Result<Report> {
     Cpus::one(GENERATOR_CPU).enter()?;
     let mut plan = setup.plan("search", Some(SERVER_CPU))?;
     let admin = plan.add_admin_listener()?;
+    plan.settings.push(("corelog.console.enable", "true".to_owned()));
     plan.settings.push(("group.initial.rebalance.delay.ms", "0".to_owned()));
     let running = Server::Corelog.start(&plan)?;
     let mut connection = connect(running.at)?;

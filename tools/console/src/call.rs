@@ -52,6 +52,7 @@ pub enum Kind {
     /// Denied by the cluster's ACLs.
     Denied,
     ReadOnly,
+    RecordsOff,
     /// Rejected by a guard of the console.
     Forbidden,
     NotFound,
@@ -159,7 +160,7 @@ impl Kind {
         match self {
             Self::Invalid => 400,
             Self::Unauthenticated => 401,
-            Self::Denied | Self::ReadOnly | Self::Forbidden => 403,
+            Self::Denied | Self::ReadOnly | Self::RecordsOff | Self::Forbidden => 403,
             Self::NotFound => 404,
             Self::Conflict => 409,
             Self::Busy => 429,
@@ -174,6 +175,7 @@ impl Kind {
             Self::Unauthenticated => "unauthenticated",
             Self::Denied => "denied",
             Self::ReadOnly => "read_only",
+            Self::RecordsOff => "records_off",
             Self::Forbidden => "forbidden",
             Self::NotFound => "not_found",
             Self::Conflict => "conflict",

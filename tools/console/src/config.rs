@@ -24,6 +24,8 @@ const SCHEMA_REGISTRY_PREFIX: &str = "corelog.console.schema.registry.";
 pub struct Config {
     pub allows_changes: bool,
     pub allows_remote: bool,
+    /// Whether records are served without a sign-in. A plain proxy on this host looks like a local browser.
+    pub(crate) allows_records: bool,
     pub mode: Mode,
     /// The configured host names, and those that the node advertises.
     pub(crate) hosts: Vec<String>,
@@ -83,6 +85,7 @@ impl Config {
         let console = Self {
             allows_changes: flag(CHANGES, false)?,
             allows_remote: flag(REMOTE, false)?,
+            allows_records: flag(ENABLE, false)? || flag(CHANGES, false)? || flag(REMOTE, false)?,
             mode,
             hosts: hosts.filter(|host| !host.is_empty()).map(str::to_owned).collect(),
             has_authorizer: config.authorizer.is_some(),
@@ -267,6 +270,15 @@ mod tests {
         let config = read(["PLAINTEXT"; 2], "").unwrap().unwrap();
         assert!(!config.allows_changes && !config.allows_remote && config.has_host("outer"));
         assert!(read(["PLAINTEXT"; 2], "corelog.console.enable=FALSE").unwrap().is_none());
+    }
+
+    #[test]
+    fn records_need_one_of_three_settings() {
+        let allows = |setting: &str| read(["PLAINTEXT"; 2], setting).unwrap().unwrap().allows_records;
+        for key in [ENABLE, CHANGES, REMOTE] {
+            assert!(allows(&format!("{key}=TRUE")), "{key}");
+        }
+        assert!(!allows("") && !allows(&format!("{CHANGES}=false {REMOTE}=false {HOSTS}=kafka")));
     }
 
     #[test]

@@ -5,6 +5,14 @@
 //! to [`Console::route`], runs what blocks on a thread that may wait, and supplies the node's own figures as
 //! a [`Node`].
 //!
+//! Three rules hold on every page:
+//! - It shows nothing that the user may not see, and serves no record unless someone has signed in or has
+//!   turned that on. What one user's request leaves behind is filtered for the next.
+//! - It changes only what was meant. `kafka/changes/mod.rs` parses the names and lists of all changes, and a
+//!   dialog shows what its change will replace.
+//! - It does not state what it does not know. Unknown, hidden, partial and in doubt are values of their own
+//!   in `web/types/`, and never become 0, none, 100 % or failed.
+//!
 //! Invariants:
 //! - the console never authenticates with the node's own credentials or certificate;
 //! - every request passes `guard.rs` first, and every response has the headers of `response.rs`.

@@ -7,7 +7,7 @@
 
 use crate::access::{Access, User, lock};
 use crate::call::{Call, Failure, Kind, Method, Reply};
-use crate::config::{CHANGES, Config, Listener, Mode};
+use crate::config::{CHANGES, Config, ENABLE, Listener, Mode};
 use crate::guard::{self, Peer, forbidden};
 use crate::permissions::Permissions;
 use crate::response::{self, Response};
@@ -233,6 +233,11 @@ impl Console {
             return self.node.figures(&job.call, &mut permissions).map(Reply::Json);
         }
         let access = permissions.access.as_mut().ok_or_else(|| Failure::unavailable(CONTROLLER_NOTICE))?;
+        let has_user = job.session.is_some() || job.admin_user.is_some();
+        if kafka::reads_records(&job.call) && !has_user && !self.config.allows_records {
+            let why = format!("Records are off without a sign-in. Set {ENABLE}=true and restart the node.");
+            return Err(Failure::new(Kind::RecordsOff, why));
+        }
         let mut reply = kafka::handle(&job.call, access)?;
         if let (Reply::Json(overview), ["overview"]) = (&mut reply, &job.call.segments()[..]) {
             kafka::add_node_problems(overview, self.node.problems(&mut permissions));

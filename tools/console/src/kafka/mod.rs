@@ -80,6 +80,11 @@ pub fn handle(call: &Call, access: &mut Access) -> Result<Reply, Failure> {
     response.map(Reply::Json)
 }
 
+/// Every route that reads records starts with one of these segments.
+pub(crate) fn reads_records(call: &Call) -> bool {
+    matches!(call.segments()[..], ["record" | "records", ..])
+}
+
 fn cached(route: Route, call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     if let Some(response) = context.state.responses.get(call) {
         return Ok(response);

@@ -13,6 +13,7 @@ export type ErrorCode =
   | "unauthenticated" // 401: not signed in, the session has ended, or the credentials are wrong
   | "denied" // 403: by the cluster's ACLs
   | "read_only" // 403: changes are off
+  | "records_off" // 403: no one has signed in, and no setting turns records on
   | "forbidden" // 403: by the Host, Origin, peer or CSRF check; a restart of the node changes the token, so get the session again
   | "not_found" // 404
   | "conflict" // 409

@@ -175,6 +175,29 @@ fn console_settings_allow_remote_hosts_and_changes_with_the_admin_password() {
     );
 }
 
+/// A plain proxy on the node's host looks like a local browser.
+#[test]
+fn the_console_serves_records_only_after_a_sign_in_or_if_they_are_turned_on() {
+    let routes = [
+        "records?topic=t",
+        "%72ecords?topic=t",
+        "record?topic=t&record=0:0",
+        "records/schemas?topic=t",
+        "records/move-back/preview?from=t&records=0:0",
+    ];
+    let (_node, browser) = up("PLAINTEXT", &[]);
+    for route in routes {
+        let response = browser.get(route);
+        assert!(response.error() == "403 records_off" && response.body.contains("console.enable=true"));
+    }
+    assert_eq!(browser.get("topics").status, 200);
+    for setting in [("corelog.console.enable", "true"), ("corelog.admin.users", "ops:secret")] {
+        let (_node, browser) = up("PLAINTEXT", &[setting]);
+        let browser = browser.with("authorization", &format!("Basic {}", STANDARD.encode("ops:secret")));
+        assert_eq!(browser.get(routes[0]).error(), "404 not_found");
+    }
+}
+
 #[test]
 fn a_disabled_console_has_no_route() {
     let (_node, browser) = up("PLAINTEXT", &[("corelog.console.enable", "false")]);

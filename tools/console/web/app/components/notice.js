@@ -11,6 +11,7 @@ import { icon } from "./icon.js";
 const FAILURES = {
   denied: ["info", "Not authorized."],
   unsupported: ["info", ""],
+  records_off: ["info", ""],
   not_found: ["info", "Not found."],
   unavailable: ["warning", "Unavailable."],
   busy: ["warning", "Busy."],
