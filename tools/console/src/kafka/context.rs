@@ -49,7 +49,7 @@ impl State {
 }
 
 /// The topics that the user may describe, by name.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Topics(pub Vec<Topic>);
 
 impl Topics {

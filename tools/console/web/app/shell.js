@@ -10,7 +10,7 @@ import { sentence } from "./lib/format.js";
 import { href, segments } from "./lib/location.js";
 import { useClusterPermissions } from "./lib/permissions.js";
 import { escaped } from "./lib/text.js";
-import { savedTheme, setTheme } from "./lib/theme.js";
+import { savedTheme, setTheme } from "./lib/preferences.js";
 import { a, aside, div, footer, h, img, main, nav, useErrorBoundary, useLayoutEffect, useRef, useState } from "./lib/view.js";
 import { keepSampling } from "./pages/overview/samples.js";
 import { SECTIONS, homeSection, route } from "./routes.js";

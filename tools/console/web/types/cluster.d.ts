@@ -485,6 +485,10 @@ export interface Maintenance {
   remaining: number;
   /** What stays and why, or why it failed. */
   messages: string[];
+  /** Further messages, which name a topic that is deleted or that the user may not describe. */
+  hiddenMessages: number;
+  /** `null` for a drain that this node did not run. */
+  startedMs: Millis | null;
   /** The original replica order is saved, so `brokers/restore` has something to do. */
   restorable: boolean;
 }

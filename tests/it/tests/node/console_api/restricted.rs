@@ -102,6 +102,20 @@ fn a_user_restricted_by_acls_sees_only_authorized_data_despite_another_users_cac
     assert_eq!(error, "denied: Topic authorization failed. Only 1 of the 2 offsets changed.");
 }
 
+#[test]
+fn the_messages_of_a_drain_name_only_topics_that_the_viewer_may_describe() {
+    let (node, api) = start_secured();
+    ["open", "secret"].iter().for_each(|name| create(&node, name, 1));
+    node.tool("acls --add --allow-principal User:bob --operation Describe --topic open");
+    node.tool("acls --add --allow-principal User:bob --operation Alter --cluster");
+    let (admin, bob) = (api.sign_in("admin", "a"), api.sign_in("bob", "b"));
+    admin.post("brokers/drain", json!({"broker": 1, "confirm": "1"})).unwrap();
+    let all = admin.until_fields("maintenance", &[], "brokers/0/state", "drain_failed");
+    assert!(all.to_string().contains("secret-0 stays") && all["brokers"][0]["hiddenMessages"] == 0, "{all}");
+    let own = bob.until("maintenance", &[], |it| it.to_string().contains("open-0 stays"));
+    assert!(!own.to_string().contains("secret") && own["brokers"][0]["hiddenMessages"] == 1, "{own}");
+}
+
 /// The console advises the user to abort a hanging transaction, so false positives are harmful. Old record
 /// timestamps make every open transaction look overdue.
 #[test]

@@ -3,19 +3,22 @@
 //! The original replica order is saved as by those commands: in the cluster, and in a file, which is in this
 //! node's log directory.
 //!
-//! Invariant: the node runs one drain or restore at a time, across all users.
+//! Invariants:
+//! - the node runs one drain or restore at a time, across all users;
+//! - all users share the tasks, so each gets only the messages whose topics that user may describe.
 
 use super::{confirm, integer, required};
 use crate::access::lock;
 use crate::call::{Call, Failure};
 use crate::kafka::context::{Context, Topics};
 use crate::kafka::page::counted;
+use kafka_client::calendar;
 use kafka_client::drain::{self, Report, file_name};
 use kafka_client::health::brokers::Registry;
 use protocol::enums::AclOperation;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 const TIME_MAX: Duration = Duration::from_secs(60);
@@ -46,6 +49,9 @@ struct Task {
     total: usize,
     remaining: usize,
     messages: Vec<String>,
+    started_ms: Option<i64>,
+    /// The topics of the user who started it, which an error may name.
+    topics: Arc<Topics>,
     /// The task could not update the cluster's record.
     is_unrecorded: bool,
 }
@@ -60,8 +66,8 @@ pub fn list(context: &mut Context<'_>) -> Result<Value, Failure> {
     let rows = registry.brokers.keys().filter_map(|&broker| {
         let is_drained = drained.contains(&broker);
         match tasks.get(&broker).filter(|task| !task.is_superseded(is_drained)) {
-            Some(task) => Some(task.to_json(broker, is_drained)),
-            None => is_drained.then(|| Task::from_elsewhere(broker, &topics).to_json(broker, true)),
+            Some(task) => Some(task.to_json(broker, is_drained, &topics)),
+            None => is_drained.then(|| Task::from_elsewhere(broker, &topics).to_json(broker, true, &topics)),
         }
     });
     Ok(json!({"brokers": rows.collect::<Value>()}))
@@ -110,6 +116,7 @@ fn authorize(registry: &Registry, operation: AclOperation) -> Result<(), Failure
 }
 
 fn start(context: &mut Context<'_>, broker: i32, action: Action) -> Result<Value, Failure> {
+    let topics = context.topics()?;
     let mut cluster = context.cluster().fork(&[]);
     cluster.set_timeout(TIME_MAX / 2);
     let dir = context.access.data_dir();
@@ -130,8 +137,9 @@ fn start(context: &mut Context<'_>, broker: i32, action: Action) -> Result<Value
     });
     thread
         .map_err(|error| Failure::unavailable(format!("The console could not start a thread: {error}.")))?;
-    let task = Task { action, stage: Stage::Running, ..Task::default() };
-    let response = task.to_json(broker, action == Action::Restore);
+    let started_ms = Some(calendar::now());
+    let task = Task { action, stage: Stage::Running, started_ms, topics, ..Task::default() };
+    let response = task.to_json(broker, action == Action::Restore, &task.topics);
     tasks.insert(broker, task);
     Ok(response)
 }
@@ -168,8 +176,7 @@ impl Task {
         };
         self.set_remaining(report.remaining_count);
         self.stage = if report.is_complete { Stage::Done } else { Stage::Failed };
-        self.messages =
-            report.lines.iter().take(MESSAGES_COUNT_MAX).map(|line| format!("{line:.1000}")).collect();
+        self.messages = report.lines.iter().take(MESSAGES_COUNT_MAX).cloned().collect();
         if report.lines.len() > MESSAGES_COUNT_MAX {
             self.messages
                 .push(format!("{} more lines are not shown.", report.lines.len() - MESSAGES_COUNT_MAX));
@@ -178,7 +185,18 @@ impl Task {
         self.messages.extend(report.warning.clone());
     }
 
-    fn to_json(&self, broker: i32, is_drained: bool) -> Value {
+    /// Whether a message names a topic that is not `visible`, alone or as `TOPIC-PARTITION`.
+    fn reveals(&self, message: &str, visible: &Topics) -> bool {
+        let words = message.split(|c: char| !c.is_ascii_alphanumeric() && !"._-/".contains(c));
+        words.filter(|word| !word.contains('/')).map(|word| word.trim_end_matches('.')).any(|word| {
+            let of_partition = word.rsplit_once('-').filter(|(_, index)| index.parse::<u32>().is_ok());
+            let topics = [of_partition.map(|(topic, _)| topic), self.topics.get(word).map(|_| word)];
+            topics.into_iter().flatten().any(|topic| visible.get(topic).is_none())
+        })
+    }
+
+    fn to_json(&self, broker: i32, is_drained: bool, visible: &Topics) -> Value {
+        let (hidden, shown): (Vec<_>, Vec<_>) = self.messages.iter().partition(|it| self.reveals(it, visible));
         let state = match (self.action, self.stage) {
             (Action::Drain, Stage::Running) => "draining",
             (Action::Drain, Stage::Done) => "drained",
@@ -192,8 +210,42 @@ impl Task {
             "state": state,
             "total": self.total,
             "remaining": self.remaining,
-            "messages": self.messages,
+            "messages": shown.iter().map(|line| format!("{line:.1000}")).collect::<Value>(),
+            "hiddenMessages": hidden.len(),
+            "startedMs": self.started_ms,
             "restorable": is_drained,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafka_client::cluster::Topic;
+
+    fn topics(names: &[&str]) -> Topics {
+        let topic = |name: &&str| Topic {
+            name: (*name).to_owned(),
+            id: protocol::Uuid::ZERO,
+            error_code: 0,
+            is_internal: false,
+            partitions: Vec::new(),
+        };
+        Topics(names.iter().map(topic).collect())
+    }
+
+    #[test]
+    fn a_message_is_hidden_if_any_of_its_words_names_a_hidden_topic() {
+        let task = Task { topics: topics(&["open", "open-1", "pay.eu"]).into(), ..Task::default() };
+        for (message, expected) in [
+            ("open-0 stays with broker 1: it has no other replica.", false),
+            ("2 partitions are noted in /data/node-1/drained-1.json, for corelog cluster restore.", false),
+            ("Broker 1 has not caught up with open-0, pay.eu-12.", true),
+            ("open-1-0 was reassigned meanwhile, and stays as it is.", true),
+            ("created-since-0 stays with broker 1: it has no other replica.", true),
+            ("Not authorized to access topics: [pay.eu]", true),
+        ] {
+            assert_eq!(task.reveals(message, &topics(&["open"])), expected, "{message}");
+        }
     }
 }

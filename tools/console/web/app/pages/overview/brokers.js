@@ -2,15 +2,16 @@
 
 /** @import { Broker, LogDir, Maintenance, NodeSoftware } from "../../../types/cluster.js" */
 import { Dialog } from "../../components/dialog.js";
-import { changeButton } from "../../components/fields.js";
+import { actionButton, changeButton } from "../../components/fields.js";
 import { card } from "../../components/layout.js";
 import { badge, bar, brokerLink, clipped, inline, muted } from "../../components/marks.js";
 import { notice } from "../../components/notice.js";
 import { dataTable } from "../../components/table.js";
 import { get, post, session } from "../../lib/api.js";
-import { UNKNOWN, bytes, count, percent, sentence } from "../../lib/format.js";
+import { UNKNOWN, bytes, count, percent, plural, sentence } from "../../lib/format.js";
 import { mayOnCluster } from "../../lib/permissions.js";
 import { usePoll } from "../../lib/poll.js";
+import { save, saved } from "../../lib/preferences.js";
 import { div, h, p, span, strong, useState } from "../../lib/view.js";
 
 /** @param {{ brokers: Broker[] }} props */
@@ -42,11 +43,26 @@ export function Brokers({ brokers }) {
       mayDescribe && { title: "Size", isMinor: true, isNumber: true, cell: (row) => bytes(row.logDirs?.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)) },
       session?.changesAllowed === true && mayOnCluster("ALTER") && { title: "Maintenance", isNumber: true, cell: action },
     ]),
-    maintenance
-      .filter(({ messages }) => messages.length > 0)
-      .map(({ broker, messages }) => notice("warning", strong(`Broker ${broker}`), messages.map((message) => div(message)))),
+    maintenance.map((task) => h(Messages, { key: task.broker, task })),
     change && maintenanceDialog(change.broker, change.isDrain, () => setChange(null)),
   );
+}
+
+/**
+ * The messages of a drain or restore, until the user dismisses them in this browser.
+ * @param {{ task: Maintenance }} props
+ */
+function Messages({ task: { broker, state, startedMs, messages, hiddenMessages } }) {
+  const name = `dismissed.${session?.clusterId}.${broker}`;
+  const task = String(startedMs ?? performance.timeOrigin);
+  const [dismissed, setDismissed] = useState(() => saved(name));
+  if (dismissed === task || messages.length + hiddenMessages === 0) return null;
+  const dismiss = () => {
+    save(name, task);
+    setDismissed(task);
+  };
+  const hidden = hiddenMessages > 0 && div(`Not shown: ${plural(hiddenMessages, "line")} about topics that are deleted, or that you may not describe.`);
+  return notice(state === "restored" ? "info" : "warning", strong(`Broker ${broker}`), messages.map((message) => div(message)), hidden, actionButton("Dismiss", dismiss, "small"));
 }
 
 /** @param {Broker[]} brokers */

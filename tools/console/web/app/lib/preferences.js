@@ -1,0 +1,31 @@
+// What the browser remembers of the user's choices. Browsers can deny storage; a choice is then not saved.
+
+/** @param {string} name */
+export function saved(name) {
+  try {
+    return localStorage.getItem(`corelog.${name}`);
+  } catch {
+    return null;
+  }
+}
+
+/**
+ * @param {string} name
+ * @param {string} value
+ */
+export function save(name, value) {
+  try {
+    localStorage.setItem(`corelog.${name}`, value);
+  } catch {
+    // The choice applies, but is not saved.
+  }
+}
+
+/** `system`, `light` or `dark`. */
+export const savedTheme = () => saved("theme") ?? "system";
+
+/** @param {string} theme */
+export function setTheme(theme) {
+  document.documentElement.dataset.theme = theme;
+  save("theme", theme);
+}
