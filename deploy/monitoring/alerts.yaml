@@ -86,6 +86,11 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "The automatic balancer on {{ $labels.instance }} is stalled"}
+      - alert: LoginsFailing
+        expr: sum by (instance) (increase(kafka_server_socket_server_metrics_failed_authentication_total[5m])) > 10
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} keeps rejecting SASL logins"}
       - alert: CertificateExpiring
         expr: corelog_network_tls_certificate_expiry_days < 14
         labels: {severity: warning}

@@ -35,6 +35,8 @@ enum Condition {
     ShareAbove(f64, &'static str),
     /// A counter has risen within these minutes, in a series with one of these label values if any are given.
     Rose(u32, &'static [&'static str]),
+    /// The series of a counter have together risen by more than this.
+    RoseBy(f64),
     /// A counter has risen by more than this share of another.
     RoseByShare(f64, &'static str),
     /// For a gauge that is a mean since the node's start: its recent mean is below this.
@@ -158,6 +160,15 @@ const RULES: &[Rule] = &[
         title: "cannot balance the cluster",
         cause: "A move cannot finish, a goal is out of reach, or a setting is invalid. Its log says which.",
         manual: "balancing.md#states",
+    },
+    Rule {
+        kind: "logins_failing",
+        is_critical: false,
+        metric: "kafka_server_socket_server_metrics_failed_authentication_total",
+        condition: Condition::RoseBy(10.0),
+        title: "rejects logins of clients or brokers",
+        cause: "SASL authentication fails on listener {label}. Failed logins in the last {span}: {value}.",
+        manual: "security.md#failure-messages",
     },
     Rule {
         kind: "certificate_expiring",
@@ -292,6 +303,9 @@ impl Rule {
                         wanted.is_empty() || labels.iter().any(|label| wanted.contains(&label.as_str()));
                     (is_wanted && value > earlier).then_some(value - earlier)
                 }
+                Condition::RoseBy(limit) => {
+                    Some(rise(self.metric)).filter(|it| value > earlier && *it > limit)
+                }
                 Condition::RoseByShare(limit, total) => percent(rise(self.metric), rise(total), limit),
                 Condition::MeanBelow(limit) => {
                     let mean = (value * now.uptime_s - earlier * before.uptime_s) / span_s;
@@ -360,6 +374,7 @@ mod tests {
                 Condition::Rose(minutes, labels) => {
                     vec![format!("[{minutes}m]"), labels.join("|"), "> 0\n".into()]
                 }
+                Condition::RoseBy(limit) => vec![format!("[{WINDOW_MINUTES_DEFAULT}m])) > {limit}\n")],
                 Condition::RoseByShare(limit, _) => {
                     vec![format!("[{WINDOW_MINUTES_DEFAULT}m])) > {limit} *")]
                 }
@@ -398,6 +413,14 @@ mod tests {
         assert_eq!(check(alerts, 9000.0, &drops(3.0)), ["warning writes_rejected"]);
         assert_eq!(check(alerts, 9060.0, &drops(4.0)), ["critical writes_rejected"]);
         assert!(check(alerts, 9400.0, &drops(4.0)).is_empty());
+    }
+
+    #[test]
+    fn a_few_mistyped_passwords_are_no_problem() {
+        let failed =
+            |count| [("kafka_server_socket_server_metrics_failed_authentication_total", "SASL", count)];
+        assert!(check(&mut Alerts::default(), 100.0, &failed(10.0)).is_empty());
+        assert_eq!(check(&mut Alerts::default(), 100.0, &failed(11.0)), ["warning logins_failing"]);
     }
 
     #[test]

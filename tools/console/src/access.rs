@@ -14,6 +14,7 @@ use kafka_client::cluster::{Cluster, exception_of};
 use metadata::config::Props;
 use schema_registry::{Lookups, SchemaRegistry};
 use security::sasl::Mechanism;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
@@ -37,6 +38,10 @@ pub(crate) struct Home {
     /// Whether that listener exchanges PLAIN credentials for a token.
     pub has_oauth_over_plain: bool,
     pub data_dir: PathBuf,
+    /// The SASL mechanisms of all its listeners.
+    pub mechanisms: BTreeSet<&'static str>,
+    /// The SCRAM users as which it signs in to other nodes.
+    pub scram_users: Vec<String>,
     /// All users share it, with the credentials in the node's settings.
     pub schema_registry: Option<SchemaRegistry>,
 }
@@ -49,7 +54,7 @@ pub(crate) struct User {
     pub principal: Option<String>,
     has_certificate: bool,
     token_expires_at: Option<SystemTime>,
-    home: Home,
+    pub home: Home,
     /// The client that others are forked from. It holds the credentials and never connects.
     template: Mutex<Cluster>,
     /// Idle clients with their creation times. Their number is bounded by the concurrent calls.

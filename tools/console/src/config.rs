@@ -8,10 +8,12 @@
 use crate::access::Home;
 use metadata::config::error::ConfigError;
 use metadata::config::listener::{Endpoint, SecurityProtocol};
+use metadata::config::sasl::SaslConfig;
 use metadata::config::static_config::StaticConfig;
 use schema_registry::SchemaRegistry;
 use security::sasl::Mechanism;
 use security::sasl::classes::STRIMZI_PLAIN_VALIDATOR;
+use security::sasl::client::Method;
 
 pub const ENABLE: &str = "corelog.console.enable";
 pub const CHANGES: &str = "corelog.console.changes";
@@ -82,6 +84,15 @@ impl Config {
             SchemaRegistry::configure(SCHEMA_REGISTRY_PREFIX, &get).map_err(ConfigError::invalid_config)?;
         let has_oauth_over_plain =
             matches!(&mode, Mode::SignIn(listener, _) if has_oauth_over_plain(config, listener));
+        // The node does not start if these cannot be read.
+        let jaas = client::jaas_file().ok().flatten();
+        let sasl = SaslConfig::read(config.originals(), node, jaas.as_ref()).unwrap_or_default();
+        let enabled = sasl.listeners.iter().flat_map(|(_, listener)| &listener.enabled);
+        let scram_users =
+            sasl.inter_broker.iter().chain(&sasl.controller).filter_map(|method| match method {
+                Method::Password(login) if login.mechanism != Mechanism::Plain => Some(login.user.clone()),
+                _ => None,
+            });
         let console = Self {
             allows_changes: flag(CHANGES, false)?,
             allows_remote: flag(REMOTE, false)?,
@@ -89,7 +100,15 @@ impl Config {
             mode,
             hosts: hosts.filter(|host| !host.is_empty()).map(str::to_owned).collect(),
             has_authorizer: config.authorizer.is_some(),
-            home: Home { node_id: node.id, bootstrap, has_oauth_over_plain, data_dir, schema_registry },
+            home: Home {
+                node_id: node.id,
+                bootstrap,
+                has_oauth_over_plain,
+                data_dir,
+                mechanisms: enabled.map(|it| it.mechanism.name()).collect(),
+                scram_users: scram_users.collect(),
+                schema_registry,
+            },
         };
         Ok(flag(ENABLE, true)?.then_some(console))
     }

@@ -8,21 +8,26 @@ pub struct Page {
     limit: usize,
     /// In lower case.
     search: String,
+    /// A search in double quotes, which matches only this name.
+    exact: Option<String>,
     is_descending: bool,
 }
 
 impl Page {
     pub fn of(call: &Call) -> Result<Self, Failure> {
+        let search = call.param("search").unwrap_or_default().trim();
         Ok(Self {
             skip: call.parsed("skip")?.unwrap_or(0),
             limit: call.parsed("limit")?.unwrap_or(100).min(1_000),
-            search: call.param("search").unwrap_or_default().to_lowercase(),
+            search: search.to_lowercase(),
+            exact: search.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).map(str::to_owned),
             is_descending: choice(call, "order", &["asc", "desc"])? == "desc",
         })
     }
 
     pub fn matches(&self, name: &str) -> bool {
-        self.search.is_empty() || name.to_lowercase().contains(&self.search)
+        let contains = || self.search.is_empty() || name.to_lowercase().contains(&self.search);
+        self.exact.as_ref().map_or_else(contains, |exact| exact == name)
     }
 
     /// The page of rows that are in ascending order.

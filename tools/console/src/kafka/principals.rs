@@ -9,13 +9,14 @@ use protocol::client::describe_client_quotas::DescribeClientQuotasRequest;
 use protocol::client::describe_user_scram_credentials::{
     DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResult,
 };
-use protocol::enums::ScramMechanism;
+use protocol::enums::{AclOperation, ScramMechanism};
 use serde_json::{Value, json};
 
 pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let page = Page::of(call)?;
     // Fails the whole call if this node does not respond, instead of each list in turn.
-    context.brokers()?;
+    let may_alter = context.brokers()?.registry.allows(AclOperation::Alter);
+    let home = context.access.user.home.clone();
     let cluster = context.cluster();
     let section = |list: Result<Value, Failure>| {
         let error = list.as_ref().err().map(warning);
@@ -24,7 +25,8 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         section
     };
     Ok(json!({
-        "users": section(users(cluster, &page)),
+        "users": section(users(cluster, &page, may_alter.then_some(&home.scram_users))),
+        "mechanisms": home.mechanisms,
         "acls": section(acls(cluster, &page)),
         "quotas": section(quotas(cluster, &page)),
     }))
@@ -40,7 +42,7 @@ pub fn scram_users(
     })?)
 }
 
-fn users(cluster: &mut Cluster, page: &Page) -> Result<Value, Failure> {
+fn users(cluster: &mut Cluster, page: &Page, of_brokers: Option<&[String]>) -> Result<Value, Failure> {
     let mut users = scram_users(cluster)?;
     users.retain(|user| user.error_code == 0 && page.matches(&user.user));
     users.sort_by(|a, b| a.user.cmp(&b.user));
@@ -49,7 +51,8 @@ fn users(cluster: &mut Cluster, page: &Page) -> Result<Value, Failure> {
             let mechanism = ScramMechanism::try_from(info.mechanism).map_or("UNKNOWN", ScramMechanism::name);
             json!({"mechanism": mechanism, "iterations": info.iterations})
         });
-        json!({"name": user.user, "credentials": credentials.collect::<Value>()})
+        let is_brokers = of_brokers.map(|names| names.iter().any(|name| *name == user.user));
+        json!({"name": user.user, "isBrokers": is_brokers, "credentials": credentials.collect::<Value>()})
     }))
 }
 

@@ -25,7 +25,7 @@ export interface PageQuery {
   skip?: number;
   /** 100 by default, 1,000 at most. */
   limit?: number;
-  /** Keeps the rows whose name contains this text, in any case. */
+  /** Keeps the rows whose name contains this text, in any case. In double quotes, it is the whole name. */
   search?: string;
   order?: "asc" | "desc";
 }
@@ -63,7 +63,7 @@ export interface Problem {
     | "log_directory_stuck" | "shard_stuck"
     | "writes_rejected" | "corrupt_log" | "remote_object_bad" | "remote_store_failing" | "hanging_transaction"
     | "disk_corruption" | "scrub_failing" | "balancer_stalled" | "slow_requests" | "alerts_unknown"
-    | "shard_saturated" | "file_descriptors_low" | "queue_full" | "certificate_expiring" | "crl_expiring";
+    | "shard_saturated" | "file_descriptors_low" | "queue_full" | "logins_failing" | "certificate_expiring" | "crl_expiring";
   title: string;
   cause: string;
   /** A page of the manual, relative to `docs/`, such as `recovery.md#a-disk-is-full`. */
@@ -395,7 +395,10 @@ export interface HangingTransaction {
 export type AccessQuery = PageQuery;
 
 export interface Access {
-  users: Section<{ name: string; credentials: { mechanism: string; iterations: number }[] }>;
+  /** `isBrokers`: this node signs in to other nodes as the user. It is `null` without Alter on the cluster. */
+  users: Section<{ name: string; isBrokers: boolean | null; credentials: { mechanism: string; iterations: number }[] }>;
+  /** The SASL mechanisms that this node's listeners offer. */
+  mechanisms: string[];
   acls: Section<Acl>;
   quotas: Section<Quota>;
 }

@@ -4,7 +4,7 @@
 //! - a deletion names exactly one ACL: the filter values `ANY` and `MATCH` are rejected;
 //! - an ACL is deleted only after its replacement has been created.
 
-use super::{confirm, name, one_of, optional, required, wait_until};
+use super::{check_unpadded, confirm, name, one_of, optional, required, wait_until};
 use crate::call::{Call, Failure};
 use crate::kafka::context::Context;
 use kafka_client::admin::acls::{self, Entry, Pattern};
@@ -19,6 +19,11 @@ pub fn create(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> 
     let entries = new_entries(body, pattern.resource)?;
     let replaced = optional(body, "replaces", "an ACL", |acl| acl.is_object().then_some(acl))?;
     let replaced = replaced.map(|acl| confirmed(context, body, acl)).transpose()?;
+    for field in
+        ["principal", "host", "resourceName"].into_iter().filter(|it| body[it] != body["replaces"][it])
+    {
+        check_unpadded(name(body, field)?)?;
+    }
     acls::create(context.cluster(), &pattern, &entries)?;
     if let Some((old, entry)) = replaced.filter(|(old, entry)| *old != pattern || !entries.contains(entry)) {
         remove(context, &old, &entry)

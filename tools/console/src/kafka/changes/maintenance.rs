@@ -196,7 +196,8 @@ impl Task {
     }
 
     fn to_json(&self, broker: i32, is_drained: bool, visible: &Topics) -> Value {
-        let (hidden, shown): (Vec<_>, Vec<_>) = self.messages.iter().partition(|it| self.reveals(it, visible));
+        let (hidden, shown): (Vec<_>, Vec<_>) =
+            self.messages.iter().partition(|it| self.reveals(it, visible));
         let state = match (self.action, self.stage) {
             (Action::Drain, Stage::Running) => "draining",
             (Action::Drain, Stage::Done) => "drained",

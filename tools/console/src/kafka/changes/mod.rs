@@ -22,7 +22,7 @@ use crate::call::{Failure, Kind};
 use kafka_client::admin::offsets::{PartitionName, shown};
 use kafka_client::failure::Exception;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 /// `None` for a field that is missing or null.
@@ -45,6 +45,23 @@ fn required<T>(field: &str, value: Option<T>) -> Result<T, Failure> {
 fn name<'a>(body: &'a Value, field: &str) -> Result<&'a str, Failure> {
     let name = required(field, optional(body, field, "a string", Value::as_str)?)?;
     check_name(field, name).map(|()| name)
+}
+
+/// Rejects a name to be stored that has a paste's padding, since no client would have that name. The page
+/// trims the same characters, in `web/app/lib/text.js`.
+fn check_unpadded(name: &str) -> Result<(), Failure> {
+    let is_padding = |c: char| c.is_whitespace() || c.is_control() || "\u{200b}\u{2060}\u{feff}".contains(c);
+    if name.starts_with(is_padding) || name.ends_with(is_padding) {
+        return Err(Failure::invalid(format!("Remove the space at the start or end of \"{name:.300}\".")));
+    }
+    Ok(())
+}
+
+/// Numbers with commas or spaces between them.
+fn partitions(list: &str) -> Result<BTreeSet<i32>, Failure> {
+    let words = list.split(',').flat_map(str::split_whitespace);
+    let indexes = words.map(str::parse).collect::<Result<BTreeSet<_>, _>>().ok().filter(|it| !it.is_empty());
+    indexes.ok_or_else(|| Failure::invalid("Partitions must be numbers, separated by commas or spaces."))
 }
 
 /// The one of `allowed` that `value` names.

@@ -1,6 +1,6 @@
 //! Sets and removes the quotas of one entity. The controller validates the entity, the keys and the values.
 
-use super::{name, optional, required, wait_until};
+use super::{check_unpadded, name, optional, required, wait_until};
 use crate::call::{Call, Failure};
 use crate::kafka::context::{Context, check_name};
 use protocol::client::alter_client_quotas::{EntityData, OpData, RequestEntryData};
@@ -12,13 +12,17 @@ const MATCH_DEFAULT: i8 = 1;
 
 pub fn set(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let entry = RequestEntryData { entity: entity(&call.body)?, ops: ops(&call.body)? };
-    context.cluster().alter_quotas(entry.clone())?;
-    let components = entry.entity.into_iter().map(|part| ComponentData {
+    let components = entry.entity.iter().cloned().map(|part| ComponentData {
         entity_type: part.entity_type,
         match_type: if part.entity_name.is_some() { MATCH_NAME } else { MATCH_DEFAULT },
         match_: part.entity_name,
     });
     let request = DescribeClientQuotasRequest { components: components.collect(), strict: true };
+    let checked = entry.entity.iter().filter_map(|it| it.entity_name.as_deref()).try_for_each(check_unpadded);
+    if checked.is_err() && context.cluster().describe_quotas(&request)?.is_empty() {
+        checked?;
+    }
+    context.cluster().alter_quotas(entry.clone())?;
     wait_until(|| {
         let values = context.cluster().describe_quotas(&request)?.pop().map(|quotas| quotas.values);
         let value =

@@ -12,7 +12,7 @@ use crate::kafka::page::{choice, int64};
 use kafka_client::admin::offsets::{LATEST, PartitionName, shown};
 use kafka_client::admin::reset::{self, Plan, Target};
 use serde_json::{Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 pub fn preview(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let target = target(call)?;
@@ -28,11 +28,7 @@ pub fn preview(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure>
             .collect(),
         (Some(topic), Some(list)) => {
             let topic = context.topic(topic)?.name;
-            let indexes: Result<BTreeSet<i32>, _> =
-                list.split(',').map(|index| index.trim().parse()).collect();
-            let indexes =
-                indexes.map_err(|_| Failure::invalid("Partitions must be numbers, separated by commas."))?;
-            indexes.into_iter().map(|index| (topic.clone(), index)).collect()
+            super::partitions(list)?.into_iter().map(|index| (topic.clone(), index)).collect()
         }
     };
     if partitions.is_empty() {

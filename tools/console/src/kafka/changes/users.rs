@@ -5,7 +5,7 @@
 //! - a new password replaces all credentials of its user, so the old one works with no mechanism;
 //! - no message contains a password.
 
-use super::{confirm, integer, name, one_of, wait_until};
+use super::{check_unpadded, confirm, integer, name, one_of, wait_until};
 use crate::call::{Call, Failure};
 use crate::kafka::context::Context;
 use crate::kafka::principals::scram_users;
@@ -27,7 +27,9 @@ pub fn set(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let mechanism = one_of("mechanism", &body["mechanism"], ScramMechanism::ALL, ScramMechanism::name)?;
     let iterations = integer(body, "iterations", *ITERATIONS.start(), *ITERATIONS.end())?;
     let mut wanted = credentials(context, user)?;
-    if !wanted.is_empty() && confirm(body, "user's name", user).is_err() {
+    if wanted.is_empty() {
+        check_unpadded(user)?;
+    } else if confirm(body, "user's name", user).is_err() {
         return Err(Failure::conflict(format!("The user {user:.300} exists. Change its password instead.")));
     }
     wanted.entry(mechanism.code()).or_insert(scram::ITERATIONS_MIN);

@@ -1,13 +1,16 @@
-// A searchable table of configs, with the source of each value.
+// A searchable table of configs with the source of each value, and the dialog that edits one.
 
 /** @import { Config } from "../../types/cluster.js" */
 /** @import { Column } from "./table.js" */
 import { bytes, duration } from "../lib/format.js";
 import { param } from "../lib/location.js";
-import { code, div, h } from "../lib/view.js";
-import { Search } from "./fields.js";
+import { trimmed } from "../lib/text.js";
+import { code, div, h, useState } from "../lib/view.js";
+import { Dialog } from "./dialog.js";
+import { Search, checkbox, field, textInput, useFields } from "./fields.js";
 import { toolbar } from "./layout.js";
 import { badge, inline, muted } from "./marks.js";
+import { notice } from "./notice.js";
 import { dataTable } from "./table.js";
 
 const SOURCES = {
@@ -26,7 +29,7 @@ const SOURCES = {
  * @param {Column<Config> | false} [action]
  */
 export function configTable(configs, { own, none }, action = false) {
-  const search = param("search")?.toLowerCase() ?? "";
+  const search = param("search")?.trim().toLowerCase() ?? "";
   /** @param {Config} config */
   const rank = ({ source }) => Object.keys(SOURCES).indexOf(source);
   const rows = configs.filter(({ name }) => name.includes(search)).sort((left, right) => rank(left) - rank(right) || left.name.localeCompare(right.name));
@@ -42,6 +45,32 @@ export function configTable(configs, { own, none }, action = false) {
       ]),
     ),
   ];
+}
+
+/**
+ * @param {object} props
+ * @param {Config} props.config
+ * @param {string} [props.confirm] The name to type, for a config that can delete records.
+ * @param {(configs: Record<string, string | null>, confirm: string) => Promise<unknown>} props.save
+ * @param {() => void} props.onClose
+ */
+export function EditConfig({ config, confirm, save, onClose }) {
+  const [values, bind] = useFields({ value: config.value ?? "" });
+  const [isRemoved, setRemoved] = useState(false);
+  /** @param {string} typed */
+  const onSubmit = async (typed) => {
+    const next = isRemoved ? null : trimmed(values.value);
+    // Saving an inherited value would make it an override.
+    if (next !== (config.value ?? "")) await save({ [config.name]: next }, typed);
+    onClose();
+  };
+  const body = [
+    inline("Now:", value(config), muted(SOURCES[config.source])),
+    !isRemoved && field("Value", textInput(bind("value"))),
+    (config.source === "topic" || config.source === "group") && checkbox("Remove the override, and use the broker's value", isRemoved, setRemoved),
+    confirm !== undefined && notice("warning", "A change of this config can delete records."),
+  ];
+  return h(Dialog, { title: `Edit ${config.name}`, body, submit: "Save", confirm, onSubmit, onClose });
 }
 
 /** @param {Config} config */

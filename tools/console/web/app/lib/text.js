@@ -18,6 +18,11 @@ export function escaped(text) {
   return runs(text).join("");
 }
 
+/** @param {string} name Loses the spaces and invisible characters that a paste leaves around it. */
+export function trimmed(name) {
+  return name.replace(/^[\s\p{Cc}\u200b\u2060]+|[\s\p{Cc}\u200b\u2060]+$/gu, "");
+}
+
 /** @param {string} character */
 function escapeOf(character) {
   return SHORT_ESCAPES[character] ?? `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;

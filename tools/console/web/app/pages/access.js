@@ -1,6 +1,6 @@
 // ACLs, SCRAM users and quotas.
 
-/** @import { Access as AccessData, Quota } from "../../types/cluster.js" */
+/** @import { Access as AccessData } from "../../types/cluster.js" */
 /** @import { Child } from "../../types/view.js" */
 import { Search, actionButton } from "../components/fields.js";
 import { page, switcher, toolbar } from "../components/layout.js";
@@ -8,13 +8,13 @@ import { badge, clipped, inline, muted } from "../components/marks.js";
 import { failure, loaded } from "../components/notice.js";
 import { dataTable, pageQuery } from "../components/table.js";
 import { session } from "../lib/api.js";
-import { byteRate, count } from "../lib/format.js";
+import { count } from "../lib/format.js";
 import { choiceParam, hrefWith, param } from "../lib/location.js";
 import { mayOnCluster } from "../lib/permissions.js";
 import { useGet } from "../lib/poll.js";
-import { a, div, h, span, useState } from "../lib/view.js";
+import { a, div, h, useState } from "../lib/view.js";
 import { DeleteAcl, EditAcl, word } from "./access/acl.js";
-import { DeleteQuota, EditQuota, entityName } from "./access/quota.js";
+import { DeleteQuota, EditQuota, entityName, limitList } from "./access/quota.js";
 import { DeleteUser, EditUser } from "./access/user.js";
 
 /** @typedef {(label: string, dialog: (onClose: () => void) => Child, look?: string) => Child} Opener Makes a button that opens a dialog. */
@@ -22,11 +22,11 @@ import { DeleteUser, EditUser } from "./access/user.js";
 const TABS = /** @type {const} */ (["acls", "users", "quotas"]);
 const TITLES = { acls: "ACLs", users: "Users", quotas: "Quotas" };
 const TABLES = { acls, users, quotas };
-/** @type {Record<string, [string, (onClose: () => void) => Child]>} */
+/** @type {Record<string, (data: AccessData) => [string, (onClose: () => void) => Child]>} */
 const ADD = {
-  acls: ["Add ACL", (onClose) => h(EditAcl, { onClose })],
-  users: ["Add user", (onClose) => h(EditUser, { onClose })],
-  quotas: ["Add quota", (onClose) => h(EditQuota, { onClose })],
+  acls: () => ["Add ACL", (onClose) => h(EditAcl, { onClose })],
+  users: ({ mechanisms }) => ["Add user", (onClose) => h(EditUser, { offered: mechanisms, onClose })],
+  quotas: () => ["Add quota", (onClose) => h(EditQuota, { onClose })],
 };
 
 export function Access() {
@@ -43,7 +43,7 @@ export function Access() {
   };
   const tabs = TABS.filter((name) => name === tab || mayOnCluster(name === "quotas" ? "DESCRIBE_CONFIGS" : "DESCRIBE"));
   return page(
-    { title: "Access", actions: mayChange && access.data?.[tab].error === null && opener(...ADD[tab], "primary") },
+    { title: "Access", actions: mayChange && access.data?.[tab].error === null && opener(...ADD[tab](access.data), "primary") },
     switcher("tabs", "Access", tabs.map((to) => [title(to), hrefWith({ tab: to, skip: null }), to === tab])),
     !access.data?.[tab].error && toolbar(h(Search, { label: "Search" })),
     loaded(access, (data) => {
@@ -93,13 +93,13 @@ function users(data, opener) {
       title: "Credentials",
       cell: (row) => inline(row.credentials.map(({ mechanism, iterations }) => [badge(mechanism), muted(`${count(iterations)} iterations`)])),
     },
-    { title: "ACLs", isNumber: true, cell: (row) => a({ href: hrefWith({ tab: "acls", search: `User:${row.name}`, skip: null }) }, "Show") },
+    { title: "ACLs", isNumber: true, cell: (row) => a({ href: hrefWith({ tab: "acls", search: `"User:${row.name}"`, skip: null }) }, "Show") },
     opener && {
       title: "Change",
       isNumber: true,
       cell: (row) => inline(
-        opener("Change password", (onClose) => h(EditUser, { user: row, onClose })),
-        opener("Delete", (onClose) => h(DeleteUser, { name: row.name, onClose })),
+        opener("Change password", (onClose) => h(EditUser, { user: row, offered: data.mechanisms, onClose })),
+        opener("Delete", (onClose) => h(DeleteUser, { user: row, onClose })),
       ),
     },
   ]);
@@ -110,11 +110,9 @@ function users(data, opener) {
  * @param {Opener | false} opener
  */
 function quotas(data, opener) {
-  /** @param {Quota["values"][number]} quota */
-  const limit = ({ name, value }) => span(muted(name), " ", name.endsWith("byte_rate") ? byteRate(value) : String(value));
   return dataTable(data.quotas, { label: "Quotas", none: noneOr("No quotas.") }, [
     { title: "Entity", cell: entityName },
-    { title: "Limits", wraps: true, cell: (row) => span({ class: "pairs" }, row.values.map(limit)) },
+    { title: "Limits", wraps: true, cell: limitList },
     opener && {
       title: "Change",
       isNumber: true,

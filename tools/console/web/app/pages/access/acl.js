@@ -7,6 +7,7 @@ import { facts } from "../../components/layout.js";
 import { notice } from "../../components/notice.js";
 import { post } from "../../lib/api.js";
 import { sentence } from "../../lib/format.js";
+import { trimmed } from "../../lib/text.js";
 import { div, h, useState } from "../../lib/view.js";
 
 /** @type {Record<string, string[]>} */
@@ -19,6 +20,8 @@ const OPERATIONS = {
   USER: ["CREATE_TOKENS", "DESCRIBE_TOKENS"],
 };
 const NEW = { principal: "", host: "*", permission: "ALLOW", operation: "", resourceType: "TOPIC", patternType: "LITERAL", resourceName: "" };
+/** The brokers compare an address as text, in Java's spelling. The controller validates a CIDR range. */
+const HOST = /^(\*|.+\/\d+|((25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(\.(?!$)|$)){4}|((0|[1-9a-f][\da-f]{0,3})(:(?!$)|$)){8})$/;
 const CLUSTER = { patternType: "LITERAL", resourceName: "kafka-cluster" };
 
 /** @param {string} name In Kafka's spelling, such as `DESCRIBE_CONFIGS`. */
@@ -38,9 +41,10 @@ export function EditAcl({ acl, onClose }) {
   const box = (name) => checkbox(word(name), checked.includes(name), (isOn) => setChecked(isOn ? [...checked, name] : checked.filter((other) => other !== name)));
   // A pasted space would make the ACL match nothing. A stored name stays as it is.
   /** @param {"principal" | "host" | "resourceName"} key */
-  const typed = (key) => (values[key] === initial[key] ? values[key] : values[key].trim());
+  const typed = (key) => (values[key] === initial[key] ? values[key] : trimmed(values[key]));
   const names = { principal: typed("principal"), host: typed("host"), resourceName: typed("resourceName") };
   const body = [
+    acl && notice("info", "Saving replaces this ACL:", aclFacts(acl)),
     field("Principal", textInput(bind("principal"), { required: true, placeholder: "User:alice" }), "User:* matches every user."),
     div(
       { class: "row" },
@@ -55,6 +59,7 @@ export function EditAcl({ acl, onClose }) {
     !isCluster && field("Resource name", textInput(bind("resourceName"), { required: true }), values.patternType === "LITERAL" && "* matches every name."),
     div({ class: "pairs", role: "group", "aria-label": "Operations" }, offered.map(box)),
     values.permission === "DENY" && notice("warning", "Deny takes precedence over every Allow. Only super users are exempt."),
+    mismatches({ ...values, ...names, ...(isCluster && CLUSTER) }).map((why) => notice("warning", "This ACL may never match. ", why)),
   ];
   return h(Dialog, {
     title: acl ? "Edit ACL" : "Add ACL",
@@ -70,17 +75,36 @@ export function EditAcl({ acl, onClose }) {
 export function DeleteAcl({ acl, onClose }) {
   return h(Dialog, {
     title: "Delete ACL",
-    body: facts([
-      ["Principal", acl.principal],
-      [word(acl.permission), word(acl.operation)],
-      [word(acl.resourceType) + (acl.patternType === "PREFIXED" ? " prefix" : ""), acl.resourceName],
-      ["Host", acl.host],
-    ]),
+    body: aclFacts(acl),
     submit: "Delete",
     confirm: acl.principal,
     onSubmit: (confirm) => post("acls/delete", { ...acl, confirm }).then(onClose),
     onClose,
   });
+}
+
+/** @param {Acl} acl */
+function aclFacts(acl) {
+  return facts([
+    ["Principal", acl.principal],
+    [word(acl.permission), word(acl.operation)],
+    [word(acl.resourceType) + (acl.patternType === "PREFIXED" ? " prefix" : ""), acl.resourceName],
+    ["Host", acl.host],
+  ]);
+}
+
+/**
+ * Why no request would match an ACL that the cluster accepts.
+ * @param {Omit<Acl, "operation">} acl
+ */
+function mismatches({ principal, host, resourceType, patternType, resourceName }) {
+  const name = patternType === "LITERAL" && resourceName === "*" ? "" : resourceName;
+  return [
+    principal.includes(":") && !/^User:(\*|[^\s*][^*]*)?$/.test(principal) && "A principal is User:NAME without a space or a pattern, or User:* for all.",
+    host !== "" && !HOST.test(host) && "A host is *, a CIDR range or an IP address, which for IPv6 has all eight groups. A host name matches no client.",
+    name.includes("*") ? "* matches every name only alone, and as Literal. For the start of a name, choose Prefixed and leave * out."
+      : resourceType === "TOPIC" && /[^\w.-]/.test(name) && "A topic's name has only letters, digits, dots, underscores and hyphens.",
+  ].filter(Boolean);
 }
 
 /**

@@ -1,20 +1,25 @@
 // The dialogs that add a SCRAM user, change its password and delete it.
 
 /** @import { Access } from "../../../types/cluster.js" */
+/** @typedef {Access["users"]["rows"][number]} User */
 import { Dialog } from "../../components/dialog.js";
 import { choice, field, numberInput, optionalNumber, textInput, useFields } from "../../components/fields.js";
 import { notice } from "../../components/notice.js";
 import { Failure, post, session } from "../../lib/api.js";
+import { figuresOf, useNodes } from "../../lib/nodes.js";
+import { trimmed } from "../../lib/text.js";
 import { div, h, input, p } from "../../lib/view.js";
+import { isBroker } from "../clients.js";
 
 const MECHANISMS = ["SCRAM-SHA-512", "SCRAM-SHA-256"];
 
-/** @param {{ user?: Access["users"]["rows"][number], onClose: () => void }} props */
-export function EditUser({ user, onClose }) {
+/** @param {{ user?: User, offered: string[], onClose: () => void }} props */
+export function EditUser({ user, offered, onClose }) {
   const stored = user?.credentials.map(({ mechanism }) => mechanism) ?? [];
-  const preferred = stored[0] ?? session?.mechanisms.find((name) => MECHANISMS.includes(name)) ?? MECHANISMS[0];
+  const preferred = stored[0] ?? offered.find((name) => MECHANISMS.includes(name)) ?? MECHANISMS[0];
   const [values, bind] = useFields({ name: user?.name ?? "", password: "", repeated: "", mechanism: preferred, iterations: "" });
-  const { name, password, mechanism } = values;
+  const { password, mechanism } = values;
+  const name = user?.name ?? trimmed(values.name);
   const others = stored.filter((other) => other !== mechanism);
   /** @param {string} confirm */
   const save = async (confirm) => {
@@ -32,16 +37,18 @@ export function EditUser({ user, onClose }) {
       field("Mechanism", choice(bind("mechanism"), MECHANISMS.map((known) => [known, known])), others.length > 0 && `${others[0]} gets this password too.`),
       field("Iterations", numberInput(bind("iterations"), { min: 4096, max: 16384, placeholder: user ? "Unchanged" : "4096" })),
     ),
-    user && lockout(name),
+    !offered.includes(mechanism) && notice("warning", `No listener of node ${session?.nodeId} offers ${mechanism}, so no one can sign in with it there.`),
+    user ? h(Lockout, { user }) : name.startsWith("User:") && notice("warning", "A user's name is written without User:, which only ACLs have."),
   ];
   return h(Dialog, { title: user ? "Change password" : "Add user", body, submit: "Save", confirm: user?.name, onSubmit: save, onClose });
 }
 
-/** @param {{ name: string, onClose: () => void }} props */
-export function DeleteUser({ name, onClose }) {
+/** @param {{ user: User, onClose: () => void }} props */
+export function DeleteUser({ user, onClose }) {
+  const { name } = user;
   return h(Dialog, {
     title: "Delete user",
-    body: [p("Deletes the user's SCRAM credentials. Its ACLs and quotas stay."), lockout(name)],
+    body: [p("Deletes the user's SCRAM credentials. Its ACLs and quotas stay."), h(Lockout, { user })],
     submit: "Delete",
     confirm: name,
     onSubmit: (confirm) => post("users/delete", { name, confirm }).then(onClose),
@@ -49,7 +56,13 @@ export function DeleteUser({ name, onClose }) {
   });
 }
 
-/** @param {string} name */
-function lockout(name) {
-  return notice("warning", "Clients and brokers that use the current password will fail to reconnect.", name === session?.user && " You will be signed out.");
+/** @param {{ user: User }} props */
+function Lockout({ user: { name, isBrokers } }) {
+  // Each broker may have a user of its own.
+  const clients = figuresOf(useNodes("node/clients", {}).data).flatMap((node) => node.clients);
+  return [
+    (isBrokers || clients.some((client) => isBroker(client) && client.principal === `User:${name}`)) &&
+      notice("critical", "Brokers sign in to each other as this user. Without its current password, replication stops when they reconnect."),
+    notice("warning", "Clients that use the current password will fail to reconnect.", name === session?.user && " You will be signed out."),
+  ];
 }

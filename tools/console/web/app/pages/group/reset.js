@@ -24,7 +24,7 @@ export function ResetOffsets({ group, topics, onClose }) {
     group,
     to,
     topic: values.topic || undefined,
-    partitions: (values.topic && values.partitions.replaceAll(" ", "")) || undefined,
+    partitions: (values.topic && values.partitions.trim()) || undefined,
     value: to === "time" ? String(new Date(values.time).getTime()) : to === "offset" || to === "shift" ? values[to] : undefined,
   };
   // Any edit of the form outdates the preview.
@@ -46,7 +46,7 @@ export function ResetOffsets({ group, topics, onClose }) {
     div(
       { class: "row" },
       field("Topic", choice(bind("topic"), [["", "All topics"], ...topicOptions])),
-      values.topic !== "" && field("Partitions", textInput(bind("partitions"), { placeholder: "All, or 0,2,5", pattern: "[\\d, ]*" })),
+      values.topic !== "" && field("Partitions", textInput(bind("partitions"), { placeholder: "All, or 0,2,5" })),
     ),
     div(
       { class: "row" },

@@ -3,20 +3,24 @@
 import { Dialog } from "../../components/dialog.js";
 import { field, numberInput, optionalNumber, parsePairs, textArea, textInput, useFields } from "../../components/fields.js";
 import { notice } from "../../components/notice.js";
-import { post } from "../../lib/api.js";
+import { Failure, post } from "../../lib/api.js";
 import { plural } from "../../lib/format.js";
 import { href } from "../../lib/location.js";
+import { trimmed } from "../../lib/text.js";
 import { div, h, p } from "../../lib/view.js";
 
 /** @param {{ onClose: () => void }} props */
 export function CreateTopic({ onClose }) {
   const [values, bind] = useFields({ name: "", partitions: "", replicationFactor: "", configs: "" });
   const create = async () => {
+    const configs = parsePairs(values.configs).map(([key, value]) => [key, trimmed(value)]);
+    const repeated = configs.find(([key], index) => configs.findIndex(([other]) => other === key) < index);
+    if (repeated) throw new Failure("invalid", `${repeated[0]} is set twice.`);
     const { name } = await post("topics/create", {
-      name: values.name,
+      name: trimmed(values.name),
       partitions: optionalNumber(values.partitions),
       replicationFactor: optionalNumber(values.replicationFactor),
-      configs: Object.fromEntries(parsePairs(values.configs).map(([key, value]) => [key, value.trim()])),
+      configs: Object.fromEntries(configs),
     });
     location.assign(href(["topics", name]));
   };

@@ -14,6 +14,7 @@ import { bytesOf, preferText } from "../../lib/payload.js";
 import { usePermissions } from "../../lib/permissions.js";
 import { recordJson } from "../../lib/record-json.js";
 import { copy, download } from "../../lib/save.js";
+import { trimmed } from "../../lib/text.js";
 import { Fragment, button, div, h, p, useState } from "../../lib/view.js";
 import { MoveBack } from "./move-back.js";
 import { plainText } from "./payload-view.js";
@@ -93,10 +94,11 @@ function SaveButtons({ what, text, save }) {
 
 /** @param {{ from: string, record: RecordEntry, onClose: () => void }} props */
 function ProduceAgain({ from, record, onClose }) {
-  const [{ topic, partition: typed }, bind] = useFields({ topic: from, partition: "" });
+  const [values, bind] = useFields({ topic: from, partition: "" });
+  const topic = trimmed(values.topic);
   const fallback = topic === from ? record.partition : undefined;
   const produce = async () => {
-    const { partition, offset } = await post("records/resend", { from, record: positionOf(record), topic, partition: optionalNumber(typed) ?? fallback });
+    const { partition, offset } = await post("records/resend", { from, record: positionOf(record), topic, partition: optionalNumber(values.partition) ?? fallback });
     onClose();
     location.assign(href(["topics", topic, "records"], { from: "offset", partition, offset, open: `${partition}:${offset}` }));
   };

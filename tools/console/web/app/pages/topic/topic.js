@@ -32,6 +32,7 @@ export function Topic({ name, tab: requested }) {
   const onClose = () => setDialog(null);
   const { data } = topic;
   const partitionCount = data?.partitions.total ?? 0;
+  const isOnlyCompacted = data?.configs?.some((config) => config.name === "cleanup.policy" && /^(?!.*delete).*compact/.test(config.value ?? ""));
   /** @param {Parameters<typeof may>[0]} operation */
   const mayEdit = (operation) => !data?.internal && may(operation);
   return page(
@@ -40,7 +41,7 @@ export function Topic({ name, tab: requested }) {
       parent: ["Topics", href(["topics"])],
       beside: data && [data.internal && badge("Internal"), !may("READ") && muted("You may not read its records")],
       actions: data && [
-        mayEdit("DELETE") && [changeButton("Delete", () => setDialog("delete")), changeButton("Empty", () => setDialog("empty"))],
+        mayEdit("DELETE") && [changeButton("Delete", () => setDialog("delete")), !isOnlyCompacted && changeButton("Empty", () => setDialog("empty"))],
         mayOnCluster("ALTER") && changeButton("Change replication", () => setDialog("replicate")),
         mayEdit("ALTER") && changeButton("Add partitions", () => setDialog("grow")),
         mayEdit("WRITE") && changeButton("Produce record", () => setDialog("produce"), "primary"),
