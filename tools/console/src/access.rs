@@ -27,7 +27,8 @@ const CLIENT_ID: &str = "corelog-console";
 const API_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long one call waits for the schema registry, over all its records.
 const SCHEMAS_TIMEOUT: Duration = Duration::from_secs(3);
-const CLIENT_CONFIGS: [(&str, &str); 2] = [("client.id", CLIENT_ID), ("request.timeout.ms", "3000")];
+/// The time limit of one attempt.
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The node that serves the console.
 #[derive(Clone, Debug, Default)]
@@ -76,7 +77,8 @@ impl User {
     /// connect.
     pub fn new(name: Option<String>, home: &Home, mut props: Props) -> Result<Self, Failure> {
         let bootstrap = &home.bootstrap;
-        props.extend(CLIENT_CONFIGS.map(|(key, value)| (key.to_owned(), value.to_owned())));
+        props.insert("client.id".to_owned(), CLIENT_ID.to_owned());
+        props.insert("request.timeout.ms".to_owned(), REQUEST_TIMEOUT.as_millis().to_string());
         let has_certificate = props.contains_key(crate::login::KEY);
         let uses =
             |mechanism: Mechanism| props.get("sasl.mechanism").is_some_and(|it| it == mechanism.name());

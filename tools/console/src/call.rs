@@ -59,6 +59,8 @@ pub enum Kind {
     Conflict,
     Busy,
     Unavailable,
+    /// A change was sent, and its outcome is unknown.
+    InDoubt,
 }
 
 impl Call {
@@ -164,7 +166,7 @@ impl Kind {
             Self::NotFound => 404,
             Self::Conflict => 409,
             Self::Busy => 429,
-            Self::Unavailable => 503,
+            Self::Unavailable | Self::InDoubt => 503,
         }
     }
 
@@ -181,6 +183,7 @@ impl Kind {
             Self::Conflict => "conflict",
             Self::Busy => "busy",
             Self::Unavailable => "unavailable",
+            Self::InDoubt => "in_doubt",
         }
     }
 

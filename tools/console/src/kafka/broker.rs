@@ -2,12 +2,12 @@
 //!
 //! The cluster's metadata lists the replicas, so a broker that is down still has a page.
 
-use super::context::Context;
+use super::context::{Context, is_internal};
 use super::log_dirs::{Log, LogDirs};
 use super::overview::{with_log_dirs, with_short_timeout};
 use super::page::{Page, choice, known};
 use super::topics::config;
-use super::warnings::warning;
+use super::warnings::{Warnings, warning};
 use crate::call::{Call, Failure};
 use kafka_client::admin::configs::Resource;
 use kafka_client::cluster::Partition;
@@ -45,18 +45,21 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let assigned = topics.partitions().filter(|(_, partition)| partition.replicas.contains(&id));
     let mut replicas: Vec<_> =
         assigned.map(|(topic, partition)| Replica::new(id, broker, topic, partition, &dirs)).collect();
-    let count = |state| replicas.iter().filter(|replica| replica.state == state).count();
+    let mut warnings = Warnings::default();
+    let is_current = context.is_current(&dirs, &mut warnings)?;
+    let count = |state| is_current.then(|| replicas.iter().filter(|replica| replica.state == state).count());
     let mut response = broker.to_json(id);
     software::add_to_node(&mut response, &context.software(&connections, &[])?);
     response["logDirsError"] = dirs.brokers.get(&id).and_then(|dirs| dirs.as_ref().err()).map(warning).into();
     response["offlineCount"] = count(ReplicaState::Offline).into();
     response["outOfSyncCount"] = count(ReplicaState::OutOfSync).into();
     response["problems"] = problems::of_broker(id, broker).iter().map(Problem::to_json).collect();
+    response["warnings"] = warnings.to_json();
     response["configs"] = configs(id, broker, context);
 
     replicas.retain(|replica| page.matches(replica.topic));
     match sort {
-        "state" => replicas.sort_by_key(|replica| (replica.state, replica.partition.leader >= 0)),
+        "state" => replicas.sort_by_key(|it| (it.state, is_internal(it.topic), it.partition.leader >= 0)),
         "size" => replicas.sort_by_key(|replica| replica.log.map(|log| log.size_bytes)),
         _ => {}
     }

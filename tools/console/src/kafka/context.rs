@@ -1,20 +1,25 @@
 //! The state that the routes share: the user's caches, and the brokers and topics of the cluster.
 
-use super::brokers::{Brokers, Pool};
+use super::brokers::{Brokers, Pool, TIMEOUT};
 use super::cache::{Cached, Responses};
 use super::log_dirs::LogDirs;
+use super::overview::with_short_timeout;
 use super::records::Cursors;
 use super::transactions::Hanging;
+use super::warnings::Warnings;
 use crate::access::Access;
 use crate::call::{Failure, Kind};
 use kafka_client::cluster::{Cluster, Partition, Topic};
 use kafka_client::health::brokers::Registry;
+use kafka_client::health::quorum;
 use kafka_client::health::software::{ByNode, Queries, identify};
 use protocol::ErrorCode;
 use protocol::enums::AclOperation;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+
+const OUTDATED: &str = "Leaders and in-sync replicas are shown as last known";
 
 /// One user's connections and caches.
 #[derive(Debug, Default)]
@@ -25,6 +30,7 @@ pub struct State {
     log_dirs: Cached<LogDirs>,
     broker_software: Cached<ByNode>,
     controller_software: Cached<ByNode>,
+    has_controller: Cached<bool>,
     /// The cluster's partition count when all topics were last read.
     partition_count: AtomicUsize,
     pub(super) hanging: Cached<Hanging>,
@@ -148,6 +154,21 @@ impl<'a> Context<'a> {
 
     pub fn log_dirs(&self, brokers: &Brokers) -> Result<Arc<LogDirs>, Failure> {
         self.state.log_dirs.get(self.state.cache_time(), || Ok(LogDirs::load(brokers, None)))
+    }
+
+    /// Whether the leaders and ISRs are current, which they are not while no controller responds. The
+    /// controller logs a denied request, so for a restricted user it is sent only once a broker has failed.
+    pub fn is_current(&mut self, dirs: &LogDirs, warnings: &mut Warnings) -> Result<bool, Failure> {
+        let is_denied = |dirs: &Result<_, Failure>| dirs.as_ref().is_err_and(|it| it.kind == Kind::Denied);
+        let state = Arc::clone(&self.state);
+        let request =
+            || Ok(!with_short_timeout(self.cluster(), quorum::load).is_err_and(|it| it.is("Timeout")));
+        let is_current =
+            dirs.brokers.values().all(is_denied) || *state.has_controller.get(TIMEOUT, request)?;
+        if !is_current {
+            warnings.add(OUTDATED, &Failure::unavailable("No active controller responds."));
+        }
+        Ok(is_current)
     }
 
     /// What the brokers and these voters run. Voters are asked seldom, since their listener may reject the

@@ -17,7 +17,8 @@ use std::collections::BTreeMap;
 pub struct LogDirs {
     /// The log directories of each unfenced broker.
     pub brokers: BTreeMap<i32, Result<Vec<LogDir>, Failure>>,
-    pub sizes: ByPartition<Size>,
+    /// The bytes of each partition's largest replica.
+    pub sizes: ByPartition<i64>,
     /// The copies of replicas that are moving to another directory of their broker (KIP-113).
     pub future_logs: Vec<(PartitionName, Log)>,
     /// The current logs, by broker.
@@ -30,13 +31,6 @@ pub struct Log {
     pub broker: i32,
     dir_index: usize,
     pub size_bytes: i64,
-}
-
-/// The size of a partition, in bytes.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Size {
-    pub largest_replica: i64,
-    pub all_replicas: i64,
 }
 
 impl LogDirs {
@@ -74,8 +68,7 @@ impl LogDirs {
                 }
                 logs.insert(replica.partition_index, log);
                 let size = sizes.entry(replica.partition_index).or_default();
-                size.largest_replica = size.largest_replica.max(log.size_bytes);
-                size.all_replicas = size.all_replicas.saturating_add(log.size_bytes);
+                *size = log.size_bytes.max(*size);
             }
         }
     }
@@ -97,9 +90,15 @@ impl LogDirs {
         self.brokers.get(&id).and_then(|dirs| dirs.as_deref().ok()).unwrap_or_default()
     }
 
-    /// The sum of `part` over the topic's partitions, if the size of each is known.
-    pub fn topic_size(&self, topic: &Topic, part: fn(Size) -> i64) -> Option<i64> {
-        sum(topic.partitions.iter().map(|partition| self.sizes.get(&topic.name, partition.index).map(part)))
+    /// `None` unless the size of each partition is known.
+    pub fn topic_size(&self, topic: &Topic) -> Option<i64> {
+        sum(topic.partitions.iter().map(|partition| self.sizes.get(&topic.name, partition.index)))
+    }
+
+    /// `None` unless the size of each replica is known.
+    pub fn replicated_size(&self, topic: &Topic) -> Option<i64> {
+        let replicas = topic.partitions.iter().flat_map(|it| it.replicas.iter().map(|id| (*id, it.index)));
+        sum(replicas.map(|(id, index)| Some(self.log(id, &topic.name, index)?.size_bytes)))
     }
 
     /// `what` is a plural, such as `Sizes`.

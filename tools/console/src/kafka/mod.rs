@@ -25,12 +25,13 @@ mod topics;
 mod transactions;
 mod warnings;
 
-use crate::access::Access;
-use crate::call::{Call, Failure, Method, Reply};
+use crate::access::{Access, REQUEST_TIMEOUT};
+use crate::call::{Call, Failure, Kind, Method, Reply};
 use context::Context;
 pub use context::State;
 pub(crate) use overview::add_node_problems;
 use serde_json::Value;
+use std::time::Instant;
 
 type Route = fn(&Call, &mut Context<'_>) -> Result<Value, Failure>;
 
@@ -95,8 +96,19 @@ fn cached(route: Route, call: &Call, context: &mut Context<'_>) -> Result<Value,
 }
 
 fn change(route: Route, call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    const HOW_TO_CHECK: &str = "The change may still take effect. Wait until the overview shows no problem with \
+                                a broker or controller, and look for the change on its page before you repeat it.";
+    let started = Instant::now();
     let response = route(call, context);
     // A change that failed may have been applied in part.
     context.state.clear_caches();
-    response
+    response.map_err(|failure| {
+        let is_in_doubt = match (failure.kind, failure.kafka.as_deref()) {
+            (Kind::Unavailable, Some("TimeoutException" | "NetworkException")) => true,
+            // A retry conflicts with an attempt that has timed out and was applied.
+            (Kind::Conflict | Kind::NotFound, Some(_)) => started.elapsed() >= REQUEST_TIMEOUT,
+            _ => false,
+        };
+        if is_in_doubt { Failure { kind: Kind::InDoubt, ..failure.noting(HOW_TO_CHECK) } } else { failure }
+    })
 }

@@ -1,8 +1,9 @@
 //! The state of the whole cluster: brokers, disks, the quorum and the partitions that lack replicas.
 
 use super::brokers::{Brokers, TIMEOUT};
-use super::context::Context;
+use super::context::{Context, is_internal};
 use super::log_dirs::LogDirs;
+use super::page::Page;
 use super::warnings::{Warnings, warning};
 use crate::call::{Call, Failure, Kind};
 use crate::{NodeProblems, merge_slow_problems};
@@ -14,9 +15,9 @@ use kafka_client::health::problems::{self, Problem};
 use kafka_client::health::{quorum, software};
 use protocol::enums::AclOperation;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-pub fn get(_: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let (connections, topics) = (context.brokers()?, context.topics()?);
     let mut warnings = Warnings::default();
     let mut voters = Vec::new();
@@ -24,7 +25,9 @@ pub fn get(_: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let dirs = context.log_dirs(&connections)?;
     dirs.warn("Disk figures", &mut warnings);
     let mut degraded = Degraded::find(&topics.0);
-    for exception in degraded.load_under_min_isr(context.cluster()) {
+    let min_isr_errors = degraded.load_under_min_isr(context.cluster());
+    let is_min_isr_known = min_isr_errors.is_empty();
+    for exception in min_isr_errors {
         warnings.add("min.insync.replicas of some topics is unknown", &exception.into());
     }
     if quorum.is_ok() && !degraded.under_replicated.is_empty() {
@@ -36,7 +39,14 @@ pub fn get(_: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         load_configs(&mut brokers, &connections, &mut warnings);
     }
     let problems = problems::find(&brokers, &quorum, &degraded);
-    let quorum = warnings.ok("The quorum is unknown", quorum.map_err(Failure::from));
+    let is_current = !quorum.as_ref().is_err_and(|exception| exception.is("Timeout"));
+    let counted = |partitions, is_known: bool| {
+        let mut counted = sample(partitions);
+        counted["count"] = is_known.then(|| counted["count"].take()).into();
+        counted
+    };
+    let quorum = warnings
+        .ok("The quorum is unknown, and leaders are shown as last known", quorum.map_err(Failure::from));
     let mut overview = json!({
         "clusterId": connections.registry.cluster_id,
         "problems": problems.iter().map(Problem::to_json).collect::<Value>(),
@@ -44,13 +54,31 @@ pub fn get(_: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         "quorum": quorum.as_ref().map(quorum::to_json),
         "topicCount": topics.0.len(),
         "partitionCount": topics.partitions().count(),
-        "offline": sample(&degraded.offline),
-        "underMinIsr": sample(&degraded.under_min_isr),
-        "underReplicated": sample(&degraded.under_replicated),
+        "offline": counted(&degraded.offline, is_current),
+        "underMinIsr": counted(&degraded.under_min_isr, is_current && is_min_isr_known),
+        "underReplicated": counted(&degraded.under_replicated, is_current),
+        "unhealthy": unhealthy(&degraded, &Page::of(call)?),
         "warnings": warnings.to_json(),
     });
     software::add_to_status(&mut overview, &context.software(&connections, &voters)?);
     Ok(overview)
+}
+
+/// Each partition once, with its worst state. The users' topics come first.
+fn unhealthy(degraded: &Degraded<'_>, page: &Page) -> Value {
+    let Degraded { offline, under_min_isr, under_replicated, .. } = degraded;
+    let lists =
+        [("offline", offline), ("under_min_isr", under_min_isr), ("under_replicated", under_replicated)];
+    let (mut rows, mut seen) = (Vec::new(), BTreeSet::new());
+    for (state, list) in lists {
+        rows.extend(list.iter().filter(|(topic, it)| seen.insert((*topic, it.index))).map(|it| (state, it)));
+    }
+    rows.sort_by_key(|(_, (topic, _))| is_internal(topic));
+    page.to_json(rows, |(state, partition)| {
+        let mut row = sample(&vec![*partition])["partitions"][0].take();
+        row["state"] = state.into();
+        row
+    })
 }
 
 /// Adds the problems that the nodes' metrics show to a response of [`get`].

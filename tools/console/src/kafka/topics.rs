@@ -29,12 +29,13 @@ pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         .collect();
     match sort {
         "partitions" => rows.sort_by_key(|topic| topic.partitions.len()),
-        "size" => rows.sort_by_cached_key(|topic| dirs.topic_size(topic, |size| size.largest_replica)),
+        "size" => rows.sort_by_cached_key(|topic| dirs.topic_size(topic)),
         _ => {}
     }
     let (total, rows) = (rows.len(), page.select(rows));
     let bounds = Bounds::load(&brokers, &rows, &mut warnings);
-    let rows: Value = rows.into_iter().map(|topic| summary(topic, &dirs, &bounds)).collect();
+    let is_current = context.is_current(&dirs, &mut warnings)?;
+    let rows: Value = rows.into_iter().map(|topic| summary(topic, &dirs, &bounds, is_current)).collect();
     Ok(json!({"rows": rows, "total": total, "sampledMs": bounds.sampled_ms, "warnings": warnings.to_json()}))
 }
 
@@ -64,10 +65,10 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
             "startOffset": int64(bounds.starts.get(name, partition.index)),
             "localStartOffset": int64(local.get(name, partition.index).and_then(known)),
             "endOffset": int64(bounds.ends.get(name, partition.index)),
-            "sizeBytes": dirs.sizes.get(name, partition.index).map(|size| size.largest_replica),
+            "sizeBytes": dirs.sizes.get(name, partition.index),
         })
     });
-    let mut response = summary(&topic, &dirs, &bounds);
+    let mut response = summary(&topic, &dirs, &bounds, context.is_current(&dirs, &mut warnings)?);
     response["id"] = topic.id.to_string().into();
     response["sampledMs"] = bounds.sampled_ms.into();
     response["partitions"] = json!({"rows": rows.collect::<Value>(), "total": topic.partitions.len()});
@@ -91,7 +92,7 @@ impl Bounds {
     }
 }
 
-fn summary(topic: &Topic, dirs: &LogDirs, bounds: &Bounds) -> Value {
+fn summary(topic: &Topic, dirs: &LogDirs, bounds: &Bounds, is_current: bool) -> Value {
     let partitions = || topic.partitions.iter();
     let total =
         |of: &ByPartition<i64>| sum(partitions().map(|partition| of.get(&topic.name, partition.index)));
@@ -102,10 +103,10 @@ fn summary(topic: &Topic, dirs: &LogDirs, bounds: &Bounds) -> Value {
         "partitionCount": topic.partitions.len(),
         // A reassignment lengthens a replica list for a while.
         "replicationFactor": partitions().map(|partition| partition.replicas.len()).min().unwrap_or(0),
-        "underReplicated": partitions().filter(|partition| is_under_replicated(partition)).count(),
-        "offline": partitions().filter(|partition| is_offline(partition)).count(),
-        "sizeBytes": dirs.topic_size(topic, |size| size.largest_replica),
-        "replicatedBytes": dirs.topic_size(topic, |size| size.all_replicas),
+        "underReplicated": is_current.then(|| partitions().filter(|it| is_under_replicated(it)).count()),
+        "offline": is_current.then(|| partitions().filter(|it| is_offline(it)).count()),
+        "sizeBytes": dirs.topic_size(topic),
+        "replicatedBytes": dirs.replicated_size(topic),
         "endOffsetSum": int64(ends),
         "recordCount": int64(starts.zip(ends).map(|(starts, ends)| ends.saturating_sub(starts).max(0))),
     })

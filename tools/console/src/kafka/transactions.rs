@@ -11,6 +11,7 @@ use kafka_client::admin::offsets::PartitionName;
 use kafka_client::admin::transactions::{TIMEOUT_MS_MAX, hanging, is_overdue};
 use kafka_client::calendar;
 use kafka_client::cluster::{self, Cluster, Partition, Route};
+use kafka_client::health::partitions::is_offline;
 use protocol::ErrorCode;
 use protocol::client::describe_producers::{DescribeProducersRequest, ProducerState, TopicRequest};
 use protocol::client::describe_transactions::{self, DescribeTransactionsRequest};
@@ -24,6 +25,7 @@ use std::time::Duration;
 const HANGING_AGE_MAX: Duration = Duration::from_secs(10);
 const HANGING_COUNT_MAX: usize = 1_000;
 const HANGING_MISSING: &str = "Hanging transactions may be missing";
+const OPEN_MISSING: &str = "Some transactions may be missing";
 const OPEN_STATES: [TransactionState; 4] = [
     TransactionState::Ongoing,
     TransactionState::PrepareCommit,
@@ -41,6 +43,10 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let (page, brokers) = (Page::of(call)?, context.brokers()?);
     let mut warnings = Warnings::default();
     let open = open(&brokers, &page, &mut warnings);
+    if context.topics()?.get("__transaction_state").is_some_and(|it| it.partitions.iter().any(is_offline)) {
+        warnings
+            .add(OPEN_MISSING, &Failure::unavailable("A partition of __transaction_state has no leader."));
+    }
     let are_coordinators_up = warnings.first().is_none();
     let state = Arc::clone(&context.state);
     let found =
@@ -104,7 +110,7 @@ fn open(
     });
     let mut open = Vec::new();
     for (coordinator, result) in results {
-        let rows = warnings.ok("Some transactions may be missing", result).into_iter().flatten();
+        let rows = warnings.ok(OPEN_MISSING, result).into_iter().flatten();
         // A transaction may have ended between the two requests.
         let rows = rows.filter(|row| OPEN_STATES.iter().any(|state| state.name() == row.transaction_state));
         open.extend(rows.map(|row| (coordinator, row)));

@@ -5,7 +5,7 @@ import { actionButton, choice, useAction } from "./components/fields.js";
 import { icon } from "./components/icon.js";
 import { badge, clipped, inline, muted } from "./components/marks.js";
 import { failure, loading, notice } from "./components/notice.js";
-import { events, signOut } from "./lib/api.js";
+import { events, identity, reports, signOut } from "./lib/api.js";
 import { sentence } from "./lib/format.js";
 import { href, segments } from "./lib/location.js";
 import { useClusterPermissions } from "./lib/permissions.js";
@@ -33,8 +33,6 @@ export function Shell({ session }) {
   const needsSamples = section !== "overview" && session.state !== "unsupported" && may("DESCRIBE");
   useLayoutEffect(() => (needsSamples ? keepSampling() : undefined), [needsSamples]);
 
-  const isChangeDropped = useDroppedChange(place);
-
   const allowed = SECTIONS.filter(({ needsDescribe }) => !needsDescribe || may("DESCRIBE"));
   const links = allowed.filter(({ needsBroker }) => !needsBroker || session.state !== "controller").map(({ name: to }) =>
     a({ href: href([to]), "aria-current": to === section ? "page" : undefined }, icon(to), titleOf(to)),
@@ -49,7 +47,7 @@ export function Shell({ session }) {
     ),
     main(
       { ref: content, tabIndex: -1, class: "stack" },
-      isChangeDropped && notice("critical", "The change was not made, because this page now shows another user or another cluster."),
+      h(Reports, {}),
       session.notice && notice("info", session.notice),
       session.state !== "unsupported" && (may.isPending ? loading() : h(Boundary, { key: place, section, name, tab })),
     ),
@@ -61,19 +59,15 @@ function titleOf(section) {
   return sentence(section.replaceAll("-", " "));
 }
 
-/**
- * Whether the last change on this page was not sent. Its dialog is gone by then, and cannot say so.
- * @param {string} place
- */
-function useDroppedChange(place) {
-  const [isDropped, setDropped] = useState(false);
+function Reports() {
+  const [, render] = useState({});
   useLayoutEffect(() => {
     const stop = new AbortController();
-    setDropped(false);
-    for (const type of ["dropped", "change"]) events.addEventListener(type, () => setDropped(type === "dropped"), { signal: stop.signal });
+    events.addEventListener("report", () => render({}), { signal: stop.signal });
     return () => stop.abort();
-  }, [place]);
-  return isDropped;
+  }, []);
+  const own = [...reports].filter(({ owner }) => owner === identity());
+  return own.map((it) => notice("critical", it.text, " ", actionButton("Dismiss", () => reports.delete(it) && render({}), "small")));
 }
 
 /**

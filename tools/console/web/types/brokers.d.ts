@@ -13,8 +13,10 @@ export interface BrokerQuery extends PageQuery {
 export interface BrokerDetails extends Omit<Broker, "error"> {
   logDirsError: Warning | null;
   problems: Problem[];
-  offlineCount: number;
-  outOfSyncCount: number;
+  /** Both are `null` while no controller responds. */
+  offlineCount: number | null;
+  outOfSyncCount: number | null;
+  warnings: Warning[];
   /** Of the topics that the user may describe. */
   replicas: Page<Replica>;
   /** Unless the broker is up, only the dynamic defaults of the cluster. */

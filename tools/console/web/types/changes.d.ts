@@ -46,6 +46,8 @@ export interface DeliveredRange {
   partition: number;
   firstOffset: Int64;
   lastOffset: Int64;
+  /** The records before it are deleted, and are not delivered again. */
+  logStartOffset: Int64 | null;
   deliveryCount: number;
   /** The records wait for their dead letters, and are not delivered again. */
   archiving: boolean;

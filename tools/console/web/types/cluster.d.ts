@@ -51,6 +51,8 @@ export interface Overview {
   offline: PartitionSample;
   underMinIsr: PartitionSample;
   underReplicated: PartitionSample;
+  /** The partitions of those three, with internal topics last. `skip` and `limit` page them. */
+  unhealthy: Page<PartitionSample["partitions"][number] & { state: "offline" | "under_min_isr" | "under_replicated" }>;
   warnings: Warning[];
 }
 
@@ -118,7 +120,8 @@ export interface Quorum {
 }
 
 export interface PartitionSample {
-  count: number;
+  /** `null` while no controller responds; for `underMinIsr` also if a topic's minimum is hidden. */
+  count: number | null;
   /** The first 50. */
   partitions: { topic: string; partition: number; leader: number | null; replicas: number[]; isr: number[] }[];
 }
@@ -142,11 +145,12 @@ export interface TopicRow {
   internal: boolean;
   partitionCount: number;
   replicationFactor: number;
-  underReplicated: number;
-  offline: number;
+  /** Both are `null` while no controller responds. */
+  underReplicated: number | null;
+  offline: number | null;
   /** Local bytes of one replica of each partition. */
   sizeBytes: number | null;
-  /** Local bytes of all replicas. */
+  /** Local bytes of all replicas; `null` unless each is known. */
   replicatedBytes: number | null;
   /** `null` unless every partition's offset is known. */
   endOffsetSum: Int64 | null;
@@ -308,6 +312,8 @@ export interface GroupRow {
   lag: Int64 | null;
   /** The lag of some partition is unknown, such as one with records and no committed offset. */
   lagPartial: boolean;
+  /** The part of `lag` whose records are deleted; `null` if none is known to be. */
+  deletedLag: Int64 | null;
   error: Warning | null;
 }
 
@@ -327,7 +333,11 @@ export interface Group {
   assignor: string;
   lag: Int64 | null;
   lagPartial: boolean;
+  deletedLag: Int64 | null;
   sampledMs: Millis;
+  /** `null` if `members` or `topics` could not be read. */
+  memberCount: number | null;
+  topicCount: number | null;
   members: Member[];
   topics: { topic: string; partitionCount: number; lag: Int64 | null }[];
   partitions: Page<GroupPartition>;
@@ -351,6 +361,7 @@ export interface GroupPartition {
   offset: Int64 | null;
   endOffset: Int64 | null;
   lag: Int64 | null;
+  deletedLag: Int64 | null;
   /** Ids of the members that it is assigned to; several only in a share group. */
   members: string[];
 }

@@ -18,7 +18,8 @@ export type ErrorCode =
   | "not_found" // 404
   | "conflict" // 409
   | "busy" // 429
-  | "unavailable"; // 503
+  | "unavailable" // 503
+  | "in_doubt"; // 503: a change was sent, and may have taken effect or may still
 
 export interface ApiError {
   code: ErrorCode;

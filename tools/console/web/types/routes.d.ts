@@ -27,7 +27,7 @@ export interface Reads {
   "node/rebalances": [{ group: string }, N.Rebalances];
   "node/lag": [{ group: string }, LagHistory];
   "node/balancer": [None, N.Balancer];
-  overview: [None, C.Overview];
+  overview: [C.PageQuery, C.Overview];
   broker: [B.BrokerQuery, B.BrokerDetails];
   reassignments: [B.ReassignmentsQuery, B.Reassignments];
   maintenance: [None, C.MaintenanceList];

@@ -172,6 +172,8 @@ impl Task {
         let Ok(report) = result else {
             self.stage = Stage::Failed;
             self.messages.extend(result.as_ref().err().map(|failure| failure.message.clone()));
+            let doubt = "Some leaders may have moved, or may still move. Run it again to finish it.";
+            self.messages.extend((self.total > 0).then(|| doubt.to_owned()));
             return;
         };
         self.set_remaining(report.remaining_count);

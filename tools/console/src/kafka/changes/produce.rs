@@ -4,7 +4,7 @@
 
 use super::schemas::TopicSchemas;
 use super::{integer, name, optional, required};
-use crate::call::{Call, Failure};
+use crate::call::{Call, Failure, Kind};
 use crate::kafka::context::{Context, leader_of};
 use crate::kafka::page::int64;
 use crate::kafka::records::whole::WholeRecord;
@@ -34,8 +34,6 @@ pub struct Producer {
     connections: BTreeMap<i32, Connection>,
     /// The partitions that their leaders are known to serve.
     ready: BTreeSet<i32>,
-    /// A record whose send has failed may have been written.
-    pub is_in_doubt: bool,
 }
 
 pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
@@ -72,7 +70,7 @@ impl Producer {
                 "{name} is an internal topic, which only the brokers write."
             )));
         }
-        Ok(Self { topic, connections: BTreeMap::new(), ready: BTreeSet::new(), is_in_doubt: false })
+        Ok(Self { topic, connections: BTreeMap::new(), ready: BTreeSet::new() })
     }
 
     pub fn has_partition(&self, index: i32) -> bool {
@@ -100,8 +98,8 @@ impl Producer {
         let produced = connection.produce(name, index, &batch_of(record), &options).map_err(|error| {
             let mut failure = Failure::from(exception_of(&error));
             if may_have_written(&error) {
-                self.is_in_doubt = true;
-                failure.message += " The record may have been written.";
+                failure.kind = Kind::InDoubt;
+                failure.message += " The record may have been written. Look for it before you repeat this.";
             }
             failure
         })?;

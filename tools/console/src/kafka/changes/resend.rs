@@ -8,7 +8,7 @@
 use super::dead_letter::DeadLetter;
 use super::produce::Producer;
 use super::{confirm, integer, name};
-use crate::call::{Call, Failure};
+use crate::call::{Call, Failure, Kind};
 use crate::kafka::context::Context;
 use crate::kafka::records::whole::{Position, Reader};
 use serde_json::{Value, json};
@@ -58,8 +58,9 @@ pub fn move_back(call: &Call, context: &mut Context<'_>) -> Result<Value, Failur
         moved.push(format!("{}:{}", at.partition, at.offset));
         Ok(())
     });
+    let is_in_doubt = result.as_ref().is_err_and(|failure| failure.kind == Kind::InDoubt);
     let failure = result.err().map(|failure| failure.to_json());
-    Ok(json!({"moved": moved, "failure": failure, "inDoubt": producer.is_in_doubt}))
+    Ok(json!({"moved": moved, "failure": failure, "inDoubt": is_in_doubt}))
 }
 
 fn positions(topic: &str, list: &str) -> Result<Vec<Position>, Failure> {

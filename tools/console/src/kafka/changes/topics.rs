@@ -67,7 +67,7 @@ pub fn configure(call: &Call, context: &mut Context<'_>) -> Result<Value, Failur
         kafka_client::admin::topics::add_partitions(context.cluster(), vec![topic]).map_err(|exception| {
             let mut failure = Failure::from(exception);
             if !configs.is_empty() {
-                failure.message.insert_str(0, "The configs were changed, but no partitions were added. ");
+                failure.message.insert_str(0, "The configs were changed. As for the new partitions: ");
             }
             failure
         })?;

@@ -8,9 +8,11 @@ use super::lag;
 use super::listing::{self, GroupType};
 use crate::call::{Call, Failure, Kind};
 use crate::kafka::context::Context;
+use crate::kafka::offsets;
 use crate::kafka::page::{Page, int64};
 use crate::kafka::warnings::{Warnings, checked};
 use client::{Connection, Error};
+use kafka_client::admin::offsets::EARLIEST;
 use kafka_client::cluster::{Route, Topic};
 use protocol::ErrorCode;
 use protocol::client::find_coordinator::FindCoordinatorRequest;
@@ -37,8 +39,11 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     positions.retain(|(_, position)| position.offset.is_some() && position.lag != Some(0));
     positions.sort_by_key(|(_, position)| Reverse(position.lag));
     let partitions = positions.iter().filter_map(|((topic, index), _)| Some((topics.get(topic)?, *index)));
-    let mut warnings = Warnings::default();
-    let work = by_coordinator(context, &group.id, partitions.take(PARTITIONS_COUNT_MAX), &mut warnings)?;
+    let (partitions, mut warnings) = (partitions.take(PARTITIONS_COUNT_MAX), Warnings::default());
+    let led =
+        partitions.clone().filter_map(|(it, index)| Some((&*it.name, topics.partition(&it.name, index)?)));
+    let starts = offsets::bounds(&brokers, led, EARLIEST, &mut warnings);
+    let work = by_coordinator(context, &group.id, partitions, &mut warnings)?;
     let results = brokers.each(&work, |connection, partitions| {
         let mut states = Vec::new();
         for &partition in partitions {
@@ -66,6 +71,7 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
             "partition": index,
             "firstOffset": int64(batch.first_offset),
             "lastOffset": int64(batch.last_offset),
+            "logStartOffset": int64(starts.get(&topic.name, index)),
             "deliveryCount": batch.delivery_count,
             "archiving": batch.delivery_state == ShareRecordState::Archiving.code(),
         })

@@ -24,6 +24,8 @@ pub struct Position {
     /// A share group's lag comes from the broker, because records after its start offset may be acknowledged
     /// already.
     pub lag: Option<i64>,
+    /// The part of the lag that is before the log start offset, if any.
+    pub deleted: Option<i64>,
 }
 
 /// Sorted by topic and partition.
@@ -49,7 +51,7 @@ pub fn committed(brokers: &Brokers, groups: &[Group]) -> ByGroup<Positions> {
     })
 }
 
-/// Reads the end offset of each partition once, however many groups consume it.
+/// Reads the start and end offset of each partition once, however many groups consume it.
 pub fn add_end_offsets(
     brokers: &Brokers,
     topics: &Topics,
@@ -63,11 +65,15 @@ pub fn add_end_offsets(
     let partitions = wanted.iter().flat_map(|(&topic, indexes)| {
         indexes.iter().filter_map(move |index| Some((topic, topics.partition(topic, *index)?)))
     });
-    let ends = offsets::bounds(brokers, partitions, LATEST, warnings);
+    let [starts, ends] =
+        [EARLIEST, LATEST].map(|it| offsets::bounds(brokers, partitions.clone(), it, warnings));
     for ((topic, index), position) in groups.into_iter().flatten() {
         position.end = ends.get(topic, *index);
         let behind = position.end.zip(position.offset).map(|(end, offset)| end.saturating_sub(offset).max(0));
         position.lag = position.lag.or(behind);
+        let deleted =
+            starts.get(topic, *index).zip(position.offset).map(|(start, at)| start.saturating_sub(at));
+        position.deleted = deleted.min(position.lag).filter(|count| *count > 0);
     }
 }
 
@@ -124,7 +130,7 @@ fn start_offsets(connection: &mut Connection, ids: &[&str]) -> Result<ByGroup<Po
                     checked(entry.error_code, entry.error_message.as_deref())?;
                     let ShareOffset { start, lag, .. } = ShareOffset::of(entry);
                     let name = (topic.topic_name.to_string(), entry.partition_index);
-                    positions.push((name, Position { offset: start, end: None, lag }));
+                    positions.push((name, Position { offset: start, lag, ..Position::default() }));
                 }
             }
             positions.sort_by(|a, b| a.0.cmp(&b.0));

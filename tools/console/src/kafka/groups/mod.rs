@@ -147,6 +147,8 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let mut response = summary(&group, Some(&positions).filter(|_| has_offsets), !uncounted.is_empty());
     response["epoch"] =
         described.as_ref().and_then(|described| described.epochs).map(|(epoch, _)| epoch).into();
+    response["memberCount"] = described.as_ref().map(|_| members.len()).into();
+    response["topicCount"] = has_offsets.then(|| by_topic(&positions).count()).into();
     response["assignor"] = described.map(|described| described.assignor).unwrap_or_default().into();
     response["sampledMs"] = calendar::now().into();
     response["members"] = members.iter().map(|it| member(it, &positions)).collect();
@@ -158,6 +160,7 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
             "offset": int64(position.offset),
             "endOffset": int64(position.end),
             "lag": int64(position.lag),
+            "deletedLag": int64(position.deleted),
             "members": owners.get(name).map_or(&[][..], Vec::as_slice),
         })
     });
@@ -175,6 +178,7 @@ fn summary(group: &Group, positions: Option<&Positions>, has_uncounted: bool) ->
         "state": group.state,
         "coordinator": group.coordinator,
         "lag": int64(total(all())),
+        "deletedLag": int64(all().filter_map(|position| position.deleted).reduce(i64::saturating_add)),
         "lagPartial": has_uncounted
             || positions.is_none()
             || all().any(|position| position.offset.is_some() && position.lag.is_none()),

@@ -1,6 +1,7 @@
 // The modal form of a change. The browser's `dialog` traps the focus, closes on Escape and returns the focus.
 
 /** @import { Child } from "../../types/view.js" */
+import { identity, report } from "../lib/api.js";
 import { escaped } from "../lib/text.js";
 import { button, code, dialog, div, footer, form, h2, useId, useLayoutEffect, useRef } from "../lib/view.js";
 import { field, textInput, useAction, useFields } from "./fields.js";
@@ -35,6 +36,14 @@ export function Dialog({ title, submit, onSubmit, onClose, confirm, body }) {
   // A name that is empty or has control characters cannot be typed, so it is confirmed as it is shown.
   const name = confirm || "(empty id)";
   const isConfirmed = !needsName || typed === escaped(name);
+  const send = async () => {
+    const owner = identity();
+    await onSubmit(confirm ?? "").catch((thrown) => {
+      // Back, or a second Escape, closes even a dialog whose change is in flight.
+      if (!element.current?.open) report(`${title}: ${thrown.message}`, owner);
+      throw thrown;
+    });
+  };
   return dialog(
     // A change in flight cannot be cancelled, and its error needs a place.
     { ref: element, "aria-labelledby": titleId, onClose, onCancel: (event) => isPending && event.preventDefault() },
@@ -42,7 +51,7 @@ export function Dialog({ title, submit, onSubmit, onClose, confirm, body }) {
       {
         onSubmit: (event) => {
           event.preventDefault();
-          if (submit && isConfirmed) run(() => onSubmit(confirm ?? ""));
+          if (submit && isConfirmed) run(send);
         },
       },
       h2({ id: titleId }, title),

@@ -14,6 +14,7 @@ const FAILURES = {
   records_off: ["info", ""],
   not_found: ["info", "Not found."],
   unavailable: ["warning", "Unavailable."],
+  in_doubt: ["warning", "Outcome unknown."],
   busy: ["warning", "Busy."],
 };
 
@@ -53,9 +54,19 @@ export function empty(...children) {
   return div({ class: "empty" }, ...children);
 }
 
-/** @param {string} things */
-export function noneVisible(things) {
-  return session?.state === "signed_in" ? `There are no ${things} that you may describe.` : `There are no ${things}.`;
+/**
+ * The text of an empty list, which claims no more than is known.
+ * @param {string} text
+ * @param {Warning[]} [missing] Why the list may be incomplete.
+ */
+export function noneKnown(text, missing = []) {
+  if (exceptDenied(missing).length > 0) return "Unknown, because a part of the cluster does not respond.";
+  return session?.hasAcls ? `${text} ACLs may hide some from you.` : text;
+}
+
+/** For figures that count or sum over topics. */
+export function scopeNote() {
+  return session?.hasAcls === true && div({ class: "muted" }, "The figures cover only the topics that you may describe.");
 }
 
 export function loading() {

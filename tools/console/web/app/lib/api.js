@@ -5,10 +5,7 @@
 
 const TIMEOUT_MS = 30_000;
 
-/**
- * Dispatches `session` when the session has changed, `change` when this page has changed the cluster, and `dropped` when a change
- * was not sent.
- */
+/** Dispatches `session` when the session has changed, `change` when this page has changed the cluster, and `report` for a new report. */
 export const events = new EventTarget();
 
 /** @type {Session | null} */
@@ -16,16 +13,17 @@ export let session = null;
 /** Counts sign-ins and sign-outs. */
 let sessionEpoch = 0;
 
+/** @type {Set<{ text: string, owner: string }>} The outcomes of changes whose dialogs are gone, until the user dismisses them. */
+export const reports = new Set();
+
 export class Failure extends Error {
   /**
    * @param {string} code
    * @param {string} message
-   * @param {boolean} [isInDoubt] A change was sent, and its outcome is unknown.
    */
-  constructor(code, message, isInDoubt = false) {
+  constructor(code, message) {
     super(message);
     this.code = code;
-    this.isInDoubt = isInDoubt;
   }
 
   /** @param {unknown} thrown */
@@ -60,7 +58,7 @@ export async function post(route, body) {
   const shown = identity();
   await refreshSession();
   if (route !== "session" && identity() !== shown) {
-    events.dispatchEvent(new Event("dropped"));
+    report("The change was not made, because this page now shows another user or another cluster.", identity());
     throw new Failure("conflict", "The user or the cluster has changed.");
   }
   const response = await request("POST", route, body);
@@ -72,6 +70,15 @@ export async function post(route, body) {
 /** Whose view of which cluster the page shows. Another tab can sign in as another user, and a tunnel can lead to another cluster. */
 export function identity() {
   return JSON.stringify([session?.clusterId, session?.user]);
+}
+
+/**
+ * @param {string} text
+ * @param {string} owner The `identity` to which it is shown.
+ */
+export function report(text, owner) {
+  reports.add({ text, owner });
+  events.dispatchEvent(new Event("report"));
 }
 
 export async function refreshSession() {
@@ -110,7 +117,7 @@ function setSession(next) {
  */
 async function request(method, url, body, signal) {
   const timeout = AbortSignal.timeout(TIMEOUT_MS);
-  const doubt = body && url !== "session" ? " The change may or may not have been made." : "";
+  const [code, doubt] = body && url !== "session" ? ["in_doubt", " The change may have been made. Look for it before you repeat it."] : ["unavailable", ""];
   let response, text;
   try {
     response = await fetch(`api/${url}`, {
@@ -121,7 +128,7 @@ async function request(method, url, body, signal) {
     });
     text = await response.text();
   } catch {
-    throw new Failure("unavailable", `The node that serves this console does not respond.${doubt}`, doubt !== "");
+    throw new Failure(code, `The node that serves this console does not respond.${doubt}`);
   }
   /** @type {Partial<ErrorResponse> | undefined} */
   let parsed;
@@ -134,6 +141,6 @@ async function request(method, url, body, signal) {
     if (parsed.error.code === "unauthenticated" && url !== "session") await refreshSession();
     throw new Failure(parsed.error.code, parsed.error.message);
   }
-  if (!response.ok || !parsed) throw new Failure("unavailable", `Unexpected response with HTTP status ${response.status}.${doubt}`, doubt !== "");
+  if (!response.ok || !parsed) throw new Failure(code, `Unexpected response with HTTP status ${response.status}.${doubt}`);
   return parsed;
 }

@@ -6,15 +6,15 @@ import { Failure, get, identity, post } from "./api.js";
 import { plural } from "./format.js";
 
 /** @typedef {Pick<RecordEntry, "partition" | "offset" | "timestamp">} Letter */
-/** @typedef {Letter & MovePreview["letters"][number] & { isMoved?: boolean }} Planned */
+/** @typedef {Letter & MovePreview["letters"][number] & { outcome?: "moved" | "in_doubt" }} Planned */
 
 export const LETTERS_MAX = 10_000;
 const REQUEST_LETTERS_MAX = 100;
 /** The node reads the values, in `src/kafka/changes/dead_letter.rs`. */
 const ORIGIN_HEADER = /^(__(dlq|connect|streams)\.errors\.|(kafka_dlt-|kafka_|x-)original-)topic$/;
 
-/** @type {Set<string>} The letters that were moved, or may have been. */
-const sent = new Set();
+/** @type {Map<string, "moved" | "in_doubt">} The letters that this tab has sent. */
+const sent = new Map();
 
 /** @param {RecordEntry} record */
 export function isDeadLetter({ headers, transaction }) {
@@ -30,19 +30,19 @@ export function positionOf({ partition, offset }) {
  * @param {string} from
  * @param {Letter} letter
  */
-export function wasSent(from, letter) {
-  return sent.has(keyOf(from, letter));
+export function wasMoved(from, letter) {
+  return sent.get(keyOf(from, letter)) === "moved";
 }
 
 /**
- * The first `LETTERS_MAX` dead letters of a query that this tab has not sent, and why its filters may have missed some.
+ * The first `LETTERS_MAX` dead letters of a query that this tab has not moved, and why its filters may have missed some.
  * @param {RecordsQuery} query
  * @param {AbortSignal} signal
  */
 export async function findLetters(query, signal) {
   /** @type {Letter[]} */
   const letters = [];
-  const from = query.from === "newest" ? "oldest" : query.from;
+  const from = query.from === "newest" || query.from === "live" ? "oldest" : query.from;
   /** @type {string | undefined} */
   let cursor;
   /** @type {string | null} */
@@ -54,7 +54,7 @@ export async function findLetters(query, signal) {
       const { partition, offset } = entry;
       // The preview reports why a batch is unreadable.
       if (entry.type === "error") letters.push({ partition, offset, timestamp: null });
-      else if (isDeadLetter(entry) && !wasSent(query.topic, entry)) letters.push({ partition, offset, timestamp: entry.timestamp });
+      else if (isDeadLetter(entry) && !wasMoved(query.topic, entry)) letters.push({ partition, offset, timestamp: entry.timestamp });
     }
     decodeError ??= page.decodeError;
     cursor = page.cursor ?? undefined;
@@ -63,13 +63,18 @@ export async function findLetters(query, signal) {
 }
 
 /**
- * Returns the letters in offset order, each with its topic.
+ * Returns the letters with their topics, oldest first. Those of one partition stay in offset order, whatever their timestamps.
  * @param {string} from
  * @param {Letter[]} letters
  * @param {AbortSignal} signal
  */
 export async function planMove(from, letters, signal) {
-  const sorted = letters.toSorted((a, b) => a.partition - b.partition || Number(BigInt(a.offset) - BigInt(b.offset)));
+  const sorted = letters.map((letter) => ({ ...letter, time: letter.timestamp ?? 0 }));
+  sorted.sort((a, b) => a.partition - b.partition || Number(BigInt(a.offset) - BigInt(b.offset)));
+  for (const [index, letter] of sorted.entries()) {
+    if (sorted[index - 1]?.partition === letter.partition) letter.time = Math.max(letter.time, sorted[index - 1].time);
+  }
+  sorted.sort((a, b) => a.time - b.time);
   /** @type {Planned[]} */
   const plan = [];
   while (plan.length < sorted.length) {
@@ -77,37 +82,31 @@ export async function planMove(from, letters, signal) {
     const preview = await get("records/move-back/preview", { from, records: next.map(positionOf).join(",") }, signal);
     plan.push(...preview.letters.map((row, index) => ({ ...next[index], ...row })));
   }
-  return plan;
+  return plan.map((letter) => (sent.get(keyOf(from, letter)) === "in_doubt" ? { ...letter, outcome: /** @type {const} */ ("in_doubt") } : letter));
 }
 
 /**
- * @param {Planned[]} plan
- * @param {string} topic
- */
-export function pendingOf(plan, topic) {
-  return plan.filter((letter) => letter.topic === topic && !letter.isMoved);
-}
-
-/**
- * Sends one request and updates the plan. Letters that failed or are in doubt lose their topic, so they are not retried.
+ * Sends the first letters in one request, and notes the outcome in each. A letter that failed loses its topic, so it is not retried.
  * @param {string} from
- * @param {Planned[]} plan
+ * @param {Planned[]} letters Loses those that were sent.
  * @param {string} topic As the user confirmed it.
  * @returns {Promise<boolean>} False after a failure.
  */
-export async function moveNext(from, plan, topic) {
-  const next = pendingOf(plan, topic).slice(0, REQUEST_LETTERS_MAX);
-  /** @type {(letters: Planned[], outcome: Partial<Planned>) => void} */
-  const settle = (letters, outcome) => letters.forEach((letter) => sent.add(keyOf(from, Object.assign(letter, outcome))));
+export async function moveNext(from, letters, topic) {
+  const next = letters.slice(0, REQUEST_LETTERS_MAX);
+  // The user may have signed out when the response arrives.
+  const keys = next.map((letter) => keyOf(from, letter));
+  /** @type {(index: number, outcome: "moved" | "in_doubt", message: string | null) => void} */
+  const settle = (index, outcome, message) => void sent.set(keys[index], Object.assign(next[index], { outcome, message }).outcome);
   const request = { from, records: next.map(positionOf).join(","), topic, confirm: topic };
   const { moved, failure, inDoubt } = await post("records/move-back", request).catch((thrown) => {
-    const message = `The request for ${plural(next.length, "letter")} got no response. Look for them in ${topic}.`;
-    if (thrown instanceof Failure && thrown.isInDoubt) settle(next, { topic: null, message });
+    const message = `The request for ${plural(next.length, "letter")} got no response.`;
+    if (thrown instanceof Failure && thrown.code === "in_doubt") next.forEach((_, index) => settle(index, "in_doubt", message));
     throw thrown;
   });
-  settle(next.slice(0, moved.length), { isMoved: true });
-  if (failure) Object.assign(next[moved.length], { topic: null, message: failure.message });
-  if (inDoubt) sent.add(keyOf(from, next[moved.length]));
+  letters.splice(0, moved.length).forEach((_, index) => settle(index, "moved", null));
+  if (failure && inDoubt) settle(moved.length, "in_doubt", failure.message);
+  else if (failure) Object.assign(next[moved.length], { topic: null, message: failure.message });
   return failure === null;
 }
 

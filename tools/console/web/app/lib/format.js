@@ -12,6 +12,11 @@ export function count(value) {
   return whole.format(typeof value === "string" ? BigInt(value) : value);
 }
 
+/** @param {number | null} value A headline figure, where a dash could be read as none. */
+export function figure(value) {
+  return value === null ? "Unknown" : count(value);
+}
+
 /**
  * @param {number} value
  * @param {string} noun

@@ -2,7 +2,7 @@
 import { Search } from "../components/fields.js";
 import { page, switcher, toolbar } from "../components/layout.js";
 import { badge, inline, muted, sparkline } from "../components/marks.js";
-import { loaded, noneVisible, warnings } from "../components/notice.js";
+import { loaded, noneKnown, scopeNote, warnings } from "../components/notice.js";
 import { dataTable, pageQuery, sortQuery } from "../components/table.js";
 import { count, sentence } from "../lib/format.js";
 import { observe } from "../lib/history.js";
@@ -23,7 +23,7 @@ export function GroupList({ topic }) {
   const sorted = sortQuery(/** @type {const} */ (["name", "lag", "state"]));
   const groups = useGet("groups", { ...pageQuery(), ...sorted, type, topic });
   const isFiltered = type !== undefined || param("search") !== undefined;
-  const none = isFiltered ? "No group matches." : topic ? "No group reads this topic." : noneVisible("groups");
+  const none = isFiltered ? "No group matches." : topic ? "No group reads this topic." : "There are no groups.";
   return div(
     { class: "stack" },
     toolbar(
@@ -34,7 +34,7 @@ export function GroupList({ topic }) {
       warnings(data.warnings),
       div(
         { class: "card" },
-        dataTable(data, { label: "Groups", none, key: (row) => row.id, sorted }, [
+        dataTable(data, { label: "Groups", none: noneKnown(none, data.warnings), key: (row) => row.id, sorted }, [
           { title: "Group", sort: "name", cell: ({ id }) => a({ class: "clipped", href: href(["groups", id]), title: id }, groupName(id)) },
           { title: "State", sort: "state", cell: (row) => inline(stateBadge(row.state), row.error && muted(row.error.message)) },
           { title: "Type", isMinor: true, cell: typeName },
@@ -45,10 +45,11 @@ export function GroupList({ topic }) {
             title: "Lag",
             sort: "lag",
             isNumber: true,
-            cell: (row) => inline(sparkline(observe(topic ? ["lag of topic", row.id, topic] : ["lag", row.id], data.sampledMs, row.lag)), totalLag(row)),
+            cell: (row) => inline(sparkline(observe(topic ? ["lag of topic", row.id, topic] : ["lag", row.id], data.sampledMs, row.lag)), totalLag(row), deletedLag(row)),
           },
         ]),
       ),
+      scopeNote(),
     ]),
   );
 }
@@ -72,4 +73,9 @@ export function stateBadge(state) {
 export function totalLag({ lag, lagPartial }) {
   const isLowerBound = lagPartial && lag !== null;
   return span({ class: "lag", title: isLowerBound ? "The lag of some partitions is unknown" : undefined }, isLowerBound && "≥ ", count(lag));
+}
+
+/** @param {Pick<GroupRow, "deletedLag">} row */
+export function deletedLag({ deletedLag: deleted }) {
+  return deleted !== null && badge(`${count(deleted)} deleted`, "warning");
 }

@@ -44,7 +44,7 @@ export function SlowRequests() {
       const causes = nodes.flatMap(({ nodeId, causes }) => causes.map((row) => ({ ...row, nodeId })));
       const requests = nodes.flatMap(({ nodeId, requests }) => requests.map((row) => ({ ...row, nodeId })));
       const current = [...nodes.flatMap(stalls), ...waiting(nodes)];
-      const none = !response.nodes.some(isPending) && nodes.length > 0 && current.length === 0 && empty("No slow requests in this period.");
+      const none = !response.nodes.some(isPending) && nodes.length > 0 && current.length === 0 && empty(`No slow requests in this period on ${nodes.map(({ nodeId }) => `node ${nodeId}`).join(", ")}.`);
       return [missingNodes(response, "slow requests", node), current, causes.length === 0 ? none : [summary(causes), slowest(requests)]];
     }),
   );

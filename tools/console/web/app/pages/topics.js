@@ -2,7 +2,7 @@
 import { Search, changeButton, checkbox } from "../components/fields.js";
 import { page, toolbar } from "../components/layout.js";
 import { badge, inline, muted, topicLink } from "../components/marks.js";
-import { exceptDenied, loaded, noneVisible, warnings } from "../components/notice.js";
+import { exceptDenied, loaded, noneKnown, warnings } from "../components/notice.js";
 import { dataTable, pageQuery, sortQuery } from "../components/table.js";
 import { session } from "../lib/api.js";
 import { bytes, count, plural, rate } from "../lib/format.js";
@@ -47,7 +47,7 @@ function CreateButton({ newTopic, onClick }) {
  */
 function topicTable(topics, sorted) {
   const hint = session?.changesAllowed && !mayOnCluster("CREATE") ? " To see whether you may create one, search for its name." : "";
-  const none = param("search") ? "No topic matches the search." : noneVisible("topics") + hint;
+  const none = param("search") ? "No topic matches the search." : noneKnown("There are no topics.") + hint;
   const hasSizes = mayOnCluster("DESCRIBE");
   return dataTable(topics, { label: "Topics", none, key: (row) => row.name, sorted }, [
     { title: "Name", sort: "name", cell: (row) => inline(topicLink(row.name), row.internal && badge("Internal")) },
@@ -63,6 +63,7 @@ function topicTable(topics, sorted) {
 
 /** @param {TopicRow} topic */
 function health({ offline, underReplicated }) {
+  if (offline === null || underReplicated === null) return badge("Unknown", "warning");
   if (offline > 0) return badge(`${count(offline)} offline`, "critical");
   return underReplicated > 0 ? badge(`${count(underReplicated)} under-replicated`, "warning") : badge("In sync", "good");
 }

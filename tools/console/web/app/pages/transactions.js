@@ -2,7 +2,7 @@
 import { Search } from "../components/fields.js";
 import { card, page } from "../components/layout.js";
 import { badge, clipped, muted, partitionsByTopic, topicLink } from "../components/marks.js";
-import { exceptDenied, loaded, notice, warnings } from "../components/notice.js";
+import { exceptDenied, loaded, noneKnown, notice, warnings } from "../components/notice.js";
 import { dataTable, pageQuery } from "../components/table.js";
 import { UNKNOWN, count, dateTime, duration } from "../lib/format.js";
 import { href, param } from "../lib/location.js";
@@ -19,7 +19,7 @@ export function Transactions() {
 
 /** @param {TransactionData} data */
 function hanging({ hanging: rows, warnings: missing }) {
-  const none = missing.length > 0 ? "None in the partitions that could be checked." : "No hanging transactions.";
+  const none = missing.length > 0 ? "None in the partitions that could be checked." : noneKnown("No hanging transactions.");
   const limits = missing.filter(({ kind }) => kind === "denied");
   return [
     rows.length > 0 && notice(
@@ -55,8 +55,8 @@ function hanging({ hanging: rows, warnings: missing }) {
 }
 
 /** @param {TransactionData} data */
-function open({ open: rows, sampledMs }) {
-  const none = param("search") ? "No open transaction matches the search." : "No open transactions.";
+function open({ open: rows, sampledMs, warnings: missing }) {
+  const none = noneKnown(param("search") ? "No open transaction matches the search." : "No open transactions.", missing);
   return card(
     { title: "Open", note: rows.total > 0 && `${count(rows.total)}, oldest first`, actions: h(Search, { label: "Search transactional ids" }) },
     dataTable(rows, { label: "Open transactions", none, key: (row) => row.id }, [

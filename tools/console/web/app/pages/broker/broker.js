@@ -7,15 +7,15 @@ import { Search } from "../../components/fields.js";
 import { card, page, stats, switcher, toolbar } from "../../components/layout.js";
 import { badge, clipped, inline, muted, replicaList, topicLink } from "../../components/marks.js";
 import { missingNodes } from "../../components/nodes.js";
-import { failure, loaded, noneVisible, notice } from "../../components/notice.js";
+import { failure, loaded, noneKnown, notice, scopeNote, warnings } from "../../components/notice.js";
 import { dataTable, pageQuery, sortQuery } from "../../components/table.js";
-import { UNKNOWN, bytes, count, duration, percent, sentence } from "../../lib/format.js";
+import { UNKNOWN, bytes, count, duration, figure, percent, sentence } from "../../lib/format.js";
 import { href, param } from "../../lib/location.js";
 import { figuresOf, useNodes } from "../../lib/nodes.js";
 import { mayOnCluster } from "../../lib/permissions.js";
 import { useGet } from "../../lib/poll.js";
 import { div, h } from "../../lib/view.js";
-import { diskUsage, softwareName, stateBadge } from "../overview/brokers.js";
+import { brokerSize, diskUsage, softwareName, stateBadge } from "../overview/brokers.js";
 import { problemNotice } from "../overview/overview.js";
 import { Plots } from "../overview/traffic.js";
 import { Reassignments } from "./reassignments.js";
@@ -38,7 +38,9 @@ export function Broker({ id, tab: requested }) {
     loaded(broker, (shown) => [
       shown.problems.map(problemNotice),
       mayOnCluster("DESCRIBE") && h(Alerts, { id: shown.id, key: shown.id }),
+      warnings(shown.warnings),
       figures(shown),
+      scopeNote(),
       mayOnCluster("DESCRIBE") && disks(shown),
       switcher("tabs", "Broker", tabs.map((to) => [sentence(to), href(["brokers", id, to]), to === tab])),
       tab === "replicas" && [toolbar(h(Search, { label: "Search topics" })), div({ class: "card" }, replicas(shown, sorted))],
@@ -55,7 +57,8 @@ export function Broker({ id, tab: requested }) {
  * @param {{ id: number }} props
  */
 function Alerts({ id }) {
-  return figuresOf(useNodes("node/problems", {}, id).data).flatMap(({ problems }) => problems.map(problemNotice));
+  const { data, error } = useNodes("node/problems", {}, id);
+  return [figuresOf(data).flatMap(({ problems }) => problems.map(problemNotice)), error ? failure(error, " Alerts may be missing.") : data && missingNodes(data, "alerts", id)];
 }
 
 /** @param {{ id: number }} props */
@@ -88,9 +91,9 @@ function figures({ leaderCount, replicaCount, outOfSyncCount, offlineCount, logD
   return stats([
     ["Leaders", count(leaderCount)],
     ["Replicas", count(replicaCount)],
-    ["Out of sync", count(outOfSyncCount), outOfSyncCount > 0 && "warning"],
-    ["Offline", count(offlineCount), offlineCount > 0 && "critical"],
-    mayOnCluster("DESCRIBE") && ["Size", bytes(logDirs?.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0))],
+    ["Out of sync", figure(outOfSyncCount), outOfSyncCount !== 0 && "warning"],
+    ["Offline", figure(offlineCount), offlineCount !== 0 && "critical"],
+    mayOnCluster("DESCRIBE") && ["Size", brokerSize(logDirs)],
     rack !== null && ["Rack", clipped(rack)],
   ]);
 }
@@ -116,7 +119,7 @@ function disks({ logDirs, logDirsError }) {
  * @param {{ sort: string, order: string }} sorted
  */
 function replicas({ replicas: rows, logDirs }, sorted) {
-  const none = param("search") ? "No topic matches the search." : noneVisible("replicas on this broker");
+  const none = param("search") ? "No topic matches the search." : noneKnown("There are no replicas on this broker.");
   return dataTable(rows, { label: "Replicas", none, key: (row) => `${row.topic} ${row.partition}`, sorted }, [
     { title: "Topic", sort: "name", cell: (row) => topicLink(row.topic) },
     { title: "Partition", isNumber: true, cell: (row) => row.partition },

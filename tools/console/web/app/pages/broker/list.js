@@ -1,7 +1,7 @@
 // All brokers, with the reassignments between them and their disks.
 
 import { page } from "../../components/layout.js";
-import { loaded } from "../../components/notice.js";
+import { exceptDenied, loaded, warnings } from "../../components/notice.js";
 import { mayOnCluster } from "../../lib/permissions.js";
 import { useGet } from "../../lib/poll.js";
 import { h } from "../../lib/view.js";
@@ -11,6 +11,10 @@ import { Reassignments } from "./reassignments.js";
 export function BrokerList() {
   return page(
     { title: "Brokers" },
-    loaded(useGet("overview", {}), ({ brokers }) => [h(Brokers, { brokers }), mayOnCluster("DESCRIBE") && [h(Reassignments, { broker: undefined }), disks(brokers)]]),
+    loaded(useGet("overview", {}), ({ brokers, warnings: missing }) => [
+      warnings(exceptDenied(missing)),
+      h(Brokers, { brokers }),
+      mayOnCluster("DESCRIBE") && [h(Reassignments, { broker: undefined }), disks(brokers)],
+    ]),
   );
 }

@@ -3,7 +3,7 @@
 /** @import { Reassignment, Reassignments as Running } from "../../../types/brokers.js" */
 import { card } from "../../components/layout.js";
 import { badge, bar, inline, topicLink } from "../../components/marks.js";
-import { loaded, warnings } from "../../components/notice.js";
+import { loaded, noneKnown, warnings } from "../../components/notice.js";
 import { PAGE_ROWS, dataTable, pageQuery } from "../../components/table.js";
 import { UNKNOWN, bytes, count, percent } from "../../lib/format.js";
 import { href } from "../../lib/location.js";
@@ -41,7 +41,7 @@ function totals({ total, remainingBytes }) {
 
 /** @param {{ rows: Reassignment[], total?: number }} rows */
 function moves(rows) {
-  return dataTable(rows, { label: "Reassignments", none: "No reassignment is running." }, [
+  return dataTable(rows, { label: "Reassignments", none: noneKnown("No reassignment is running.") }, [
     { title: "Topic", cell: (row) => topicLink(row.topic) },
     { title: "Partition", isNumber: true, cell: (row) => row.partition },
     { title: "Replicas", wraps: true, cell: change },

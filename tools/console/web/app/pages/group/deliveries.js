@@ -5,7 +5,7 @@
 /** @import { Resource } from "../../lib/poll.js" */
 import { card, stats } from "../../components/layout.js";
 import { badge, muted, topicLink } from "../../components/marks.js";
-import { failure, loaded, notice, warnings } from "../../components/notice.js";
+import { failure, loaded, noneKnown, notice, warnings } from "../../components/notice.js";
 import { dataTable, pageQuery } from "../../components/table.js";
 import { get } from "../../lib/api.js";
 import { UNKNOWN, count, duration, plural } from "../../lib/format.js";
@@ -69,15 +69,22 @@ function counts(data) {
     data.skippedPartitions > 0 && notice("info", `This leaves out the ${plural(data.skippedPartitions, "partition")} with the least lag.`),
     card(
       { title: "Delivery counts", note: "Unfinished records that were delivered before" },
-      dataTable(data, { label: "Delivery counts", none: "No record waits for a retry." }, [
+      dataTable(data, { label: "Delivery counts", none: noneKnown("No record waits for a retry.", data.warnings) }, [
         { title: "Topic", cell: (row) => topicLink(row.topic) },
-        { title: "State", cell: (row) => (row.archiving ? badge("Dead letter pending", "warning") : badge("Retrying")) },
+        { title: "State", cell: state },
         { title: "Partition", isNumber: true, cell: (row) => row.partition },
         { title: "Offsets", isNumber: true, cell: offsets },
         { title: "Deliveries", isNumber: true, hint: "Without one that is in flight", cell: (row) => row.deliveryCount },
       ]),
     ),
   ];
+}
+
+/** @param {DeliveredRange} row */
+function state({ firstOffset, lastOffset, logStartOffset, archiving }) {
+  const start = BigInt(logStartOffset ?? 0);
+  if (BigInt(lastOffset) < start) return badge("Deleted", "warning");
+  return [archiving ? badge("Dead letter pending", "warning") : badge("Retrying"), BigInt(firstOffset) < start && badge(`Deleted before ${count(logStartOffset)}`, "warning")];
 }
 
 /**

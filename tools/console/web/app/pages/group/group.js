@@ -4,15 +4,15 @@
 import { Search, changeButton } from "../../components/fields.js";
 import { page, stats, switcher, toolbar } from "../../components/layout.js";
 import { clipped, inline, muted, partitionsByTopic, sparkline, topicLink } from "../../components/marks.js";
-import { loaded, notice, warnings } from "../../components/notice.js";
+import { loaded, noneKnown, notice, scopeNote, warnings } from "../../components/notice.js";
 import { dataTable, pageOf, pageQuery, sortQuery } from "../../components/table.js";
-import { UNKNOWN, count, plural, sentence } from "../../lib/format.js";
+import { UNKNOWN, count, figure, plural, sentence } from "../../lib/format.js";
 import { observe } from "../../lib/history.js";
 import { href, param } from "../../lib/location.js";
 import { afterPermissions, mayOnCluster, usePermissions } from "../../lib/permissions.js";
 import { useGet } from "../../lib/poll.js";
 import { a, div, h, span, useState } from "../../lib/view.js";
-import { groupName, stateBadge, totalLag, typeName } from "../groups.js";
+import { deletedLag, groupName, stateBadge, totalLag, typeName } from "../groups.js";
 import { Configs } from "./configs.js";
 import { DeleteGroup } from "./delete.js";
 import { Deliveries } from "./deliveries.js";
@@ -50,7 +50,9 @@ export function Group({ id, tab: requested }) {
     loaded(group, (shown) => [
       warnings(shown.warnings),
       shown.state === "NotReady" && notice("warning", NOT_READY),
+      shown.deletedLag !== null && notice("warning", `Of its lag, ${count(shown.deletedLag)} records are deleted, so the group cannot read them.`),
       figures(shown),
+      scopeNote(),
       h(LagPlot, { group: shown }),
       switcher("tabs", "Group", tabs.map((to) => [sentence(to), href(["groups", id, to]), to === tab])),
       tab === "partitions" && [toolbar(h(Search, { label: "Search topics" })), div({ class: "card" }, partitions(shown, sorted))],
@@ -68,8 +70,8 @@ export function Group({ id, tab: requested }) {
 function figures(group) {
   return stats([
     ["Lag", totalLag(group)],
-    ["Members", count(group.members.length)],
-    ["Topics", count(group.topics.length)],
+    ["Members", figure(group.memberCount)],
+    ["Topics", figure(group.topicCount)],
     ["Type", typeName(group)],
     group.assignor !== "" && ["Assignor", clipped(group.assignor)],
     group.epoch !== null && ["Epoch", group.epoch],
@@ -85,33 +87,33 @@ function partitions(group, sorted) {
   const clientIds = new Map(group.members.map(({ id, clientId }) => [id, clientId]));
   /** @param {GroupPartition} row */
   const owner = ({ members: ids }) => {
-    if (ids.length !== 1) return ids.length === 0 ? muted("Unassigned") : plural(ids.length, "member");
+    if (ids.length !== 1) return ids.length === 0 ? muted(group.memberCount === null ? "Unknown" : "Unassigned") : plural(ids.length, "member");
     return span({ class: "clipped", title: ids[0] }, clientIds.get(ids[0]) || ids[0]);
   };
   /** @param {GroupPartition} row */
   const position = ({ topic, partition, offset }) =>
     offset === null ? UNKNOWN : a({ href: href(["topics", topic, "records"], { from: "offset", partition, offset }) }, count(offset));
-  const none = param("search") ? "No topic matches the search." : "The group has no offsets and no assignment.";
+  const none = param("search") ? "No topic matches the search." : noneKnown("The group has no offsets and no assignment.", group.warnings);
   return dataTable(group.partitions, { label: "Partitions", none, key: (row) => `${row.topic} ${row.partition}`, sorted }, [
     { title: "Topic", sort: "name", cell: (row) => topicLink(row.topic) },
     { title: "Partition", isNumber: true, cell: (row) => row.partition },
     { title: "Member", isMinor: true, cell: owner },
     { title: group.type === "share" ? "Start offset" : "Committed offset", isNumber: true, cell: position },
     { title: "End offset", isMinor: true, isNumber: true, cell: (row) => count(row.endOffset) },
-    { title: "Lag", sort: "lag", isNumber: true, cell: (row) => lagCell(group, [row.topic, row.partition], row.lag) },
+    { title: "Lag", sort: "lag", isNumber: true, cell: (row) => inline(lagCell(group, [row.topic, row.partition], row.lag), deletedLag(row)) },
   ]);
 }
 
 /** @param {GroupData} group */
 function members(group) {
-  return dataTable(pageOf(group.members), { label: "Members", none: "The group has no members.", key: (row) => row.id }, [
+  return dataTable(pageOf(group.members), { label: "Members", none: group.memberCount === null ? "The members are unknown." : "The group has no members.", key: (row) => row.id }, [
     { title: "Client id", cell: (row) => clipped(row.clientId) },
     { title: "Member id", isMinor: true, cell: (row) => muted(clipped(row.id)) },
     group.members.some(({ instanceId }) => instanceId !== null) && { title: "Instance id", cell: (row) => clipped(row.instanceId ?? UNKNOWN) },
     { title: "Host", isMinor: true, cell: (row) => row.host },
     group.epoch !== null && { title: "Epoch", isNumber: true, cell: (row) => row.epoch ?? UNKNOWN },
     { title: "Assignment", cell: (row) => partitionsByTopic(row.assignment) },
-    { title: "Lag", isNumber: true, cell: (row) => lagCell(group, [row.id], row.lag) },
+    { title: "Lag", isNumber: true, cell: (row) => lagCell(group, [row.id], row.lag, group.lagPartial) },
   ]);
 }
 
@@ -120,6 +122,6 @@ function members(group) {
  * @param {(string | number)[]} name
  * @param {string | null} lag
  */
-function lagCell({ id, sampledMs }, name, lag) {
-  return inline(sparkline(observe(["lag", id, ...name], sampledMs, lag)), span({ class: "lag" }, count(lag)));
+function lagCell({ id, sampledMs }, name, lag, lagPartial = false) {
+  return inline(sparkline(observe(["lag", id, ...name], sampledMs, lag)), totalLag({ lag, lagPartial }));
 }

@@ -5,7 +5,7 @@ import { Dialog } from "../../components/dialog.js";
 import { actionButton, changeButton } from "../../components/fields.js";
 import { card } from "../../components/layout.js";
 import { badge, bar, brokerLink, clipped, inline, muted } from "../../components/marks.js";
-import { notice } from "../../components/notice.js";
+import { failure, notice } from "../../components/notice.js";
 import { dataTable } from "../../components/table.js";
 import { get, post, session } from "../../lib/api.js";
 import { UNKNOWN, bytes, count, percent, plural, sentence } from "../../lib/format.js";
@@ -17,7 +17,8 @@ import { div, h, p, span, strong, useState } from "../../lib/view.js";
 /** @param {{ brokers: Broker[] }} props */
 export function Brokers({ brokers }) {
   const mayDescribe = mayOnCluster("DESCRIBE");
-  const maintenance = usePoll(`maintenance ${mayDescribe}`, async (signal) => (mayDescribe ? get("maintenance", {}, signal) : null), 2000).data?.brokers ?? [];
+  const { data, error } = usePoll(`maintenance ${mayDescribe}`, async (signal) => (mayDescribe ? get("maintenance", {}, signal) : null), 2000);
+  const maintenance = data?.brokers ?? [];
   const [change, setChange] = useState(/** @type {{ broker: number, isDrain: boolean } | null} */ (null));
   /** @param {Broker} broker */
   const maintenanceOf = ({ id }) => maintenance.find(({ broker }) => broker === id);
@@ -31,7 +32,7 @@ export function Brokers({ brokers }) {
     );
   };
   return card(
-    { title: "Brokers", note: !mayDescribe && "Counts cover the topics that you may describe" },
+    { title: "Brokers", note: session?.hasAcls && `Counts cover the topics that you may describe${mayOnCluster("DESCRIBE_CONFIGS") ? "" : ", and drains may be hidden"}` },
     dataTable({ rows: brokers }, { label: "Brokers", none: "No broker is registered.", key: (row) => row.id }, [
       { title: "Broker", cell: (row) => inline(brokerLink(row.id), row.id === session?.nodeId && muted("this node")) },
       { title: "State", cell: (row) => inline(stateBadge(row), maintenanceBadge(maintenanceOf(row))) },
@@ -40,9 +41,10 @@ export function Brokers({ brokers }) {
       brokers.some(({ rack }) => rack !== null) && { title: "Rack", cell: (row) => row.rack ?? UNKNOWN },
       { title: "Leaders", isNumber: true, cell: (row) => count(row.leaderCount) },
       { title: "Replicas", isMinor: true, isNumber: true, cell: (row) => count(row.replicaCount) },
-      mayDescribe && { title: "Size", isMinor: true, isNumber: true, cell: (row) => bytes(row.logDirs?.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)) },
+      mayDescribe && { title: "Size", isMinor: true, isNumber: true, cell: (row) => brokerSize(row.logDirs) },
       session?.changesAllowed === true && mayOnCluster("ALTER") && { title: "Maintenance", isNumber: true, cell: action },
     ]),
+    error && failure(error, " Drains may be missing."),
     maintenance.map((task) => h(Messages, { key: task.broker, task })),
     change && maintenanceDialog(change.broker, change.isDrain, () => setChange(null)),
   );
@@ -78,6 +80,11 @@ export function disks(brokers) {
       { title: "Free", isNumber: true, cell: (row) => bytes(row.usableBytes) },
     ]),
   );
+}
+
+/** @param {LogDir[] | null} dirs An offline one does not report its size. */
+export function brokerSize(dirs) {
+  return !dirs || dirs.some(({ error }) => error) ? UNKNOWN : bytes(dirs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0));
 }
 
 /** @param {LogDir} dir */

@@ -3,10 +3,10 @@
 /** @import { Overview as Cluster, Problem, Quorum } from "../../../types/cluster.js" */
 import { card, page, stats } from "../../components/layout.js";
 import { badge, muted, replicaList, topicLink } from "../../components/marks.js";
-import { exceptDenied, loaded, notice, warnings } from "../../components/notice.js";
-import { dataTable } from "../../components/table.js";
+import { exceptDenied, loaded, notice, scopeNote, warnings } from "../../components/notice.js";
+import { dataTable, pageQuery } from "../../components/table.js";
 import { get, session } from "../../lib/api.js";
-import { UNKNOWN, count, duration, plural, sentence } from "../../lib/format.js";
+import { UNKNOWN, count, duration, figure, plural, sentence } from "../../lib/format.js";
 import { href } from "../../lib/location.js";
 import { mayOnCluster } from "../../lib/permissions.js";
 import { useGet, usePoll } from "../../lib/poll.js";
@@ -18,6 +18,7 @@ import { Traffic } from "./traffic.js";
 
 const INTERVAL_MS = 5000;
 const PENDING_INTERVAL_MS = 500;
+const STATES = { offline: "Offline", under_min_isr: "Under min ISR", under_replicated: "Under-replicated" };
 
 export function Overview() {
   const heading = { title: "Overview", beside: muted(`Cluster ${session?.clusterId}`) };
@@ -25,7 +26,7 @@ export function Overview() {
 }
 
 function ControllerOverview() {
-  return div({ class: "stack" }, useGet("node/problems", {}).data?.problems.map(problemNotice), h(Traffic, {}));
+  return div({ class: "stack" }, loaded(useGet("node/problems", {}), (node) => node.problems.map(problemNotice)), h(Traffic, {}));
 }
 
 /** @param {Problem} problem */
@@ -46,16 +47,16 @@ function ClusterOverview() {
   /** @param {AbortSignal} signal */
   const load = async (signal) => {
     isPending = false;
-    const cluster = await get("overview", {}, signal);
+    const cluster = await get("overview", pageQuery(), signal);
     isPending = cluster.hasPendingNodes === true;
     return cluster;
   };
-  const overview = usePoll("overview", load, () => (isPending ? PENDING_INTERVAL_MS : INTERVAL_MS));
+  const overview = usePoll(JSON.stringify(pageQuery()), load, () => (isPending ? PENDING_INTERVAL_MS : INTERVAL_MS));
   const { data } = overview;
   const mayDescribe = mayOnCluster("DESCRIBE");
   return div(
     { class: "stack" },
-    loaded(overview, (cluster) => [problems(cluster, !overview.error), figures(cluster)]),
+    loaded(overview, (cluster) => [problems(cluster, !overview.error), figures(cluster), scopeNote()]),
     mayDescribe && h(Traffic, {}),
     data && [
       h(Brokers, { brokers: data.brokers }),
@@ -72,8 +73,7 @@ function ClusterOverview() {
  */
 function problems(cluster, isCurrent) {
   const missing = exceptDenied(cluster.warnings);
-  const isComplete = missing.length === cluster.warnings.length;
-  const scope = isComplete ? "all replicas are in sync. This node has no alert." : "the topics that you may describe are in sync.";
+  const scope = session?.hasAcls ? "the topics that you may describe are in sync." : "all replicas are in sync. This node has no alert.";
   const isHealthy = isCurrent && !cluster.hasPendingNodes && cluster.problems.length === 0 && missing.length === 0;
   return div(
     { class: "stack tight", role: "region", "aria-label": "Problems" },
@@ -84,38 +84,29 @@ function problems(cluster, isCurrent) {
 }
 
 /** @param {Cluster} cluster */
-function figures({ brokers, topicCount, partitionCount, underReplicated, underMinIsr, offline, warnings: missing }) {
-  // min.insync.replicas needs DescribeConfigs on each topic.
-  const isMinIsrKnown = underMinIsr.count > 0 || !missing.some(({ message }) => message.startsWith("min.insync.replicas"));
+function figures({ brokers, topicCount, partitionCount, underReplicated, underMinIsr, offline }) {
   const upCount = brokers.filter(({ state }) => state === "up").length;
   return stats([
     ["Brokers up", `${upCount} of ${brokers.length}`, upCount < brokers.length && "critical"],
     ["Topics", count(topicCount)],
     ["Partitions", count(partitionCount)],
-    ["Under-replicated", count(underReplicated.count), underReplicated.count > 0 && "warning"],
-    isMinIsrKnown && ["Under min ISR", count(underMinIsr.count), underMinIsr.count > 0 && "critical"],
-    ["Offline", count(offline.count), offline.count > 0 && "critical"],
+    ["Under-replicated", figure(underReplicated.count), underReplicated.count !== 0 && "warning"],
+    ["Under min ISR", figure(underMinIsr.count), Boolean(underMinIsr.count) && "critical"],
+    ["Offline", figure(offline.count), offline.count !== 0 && "critical"],
   ]);
 }
 
 /** @param {Cluster} cluster */
-function unhealthyPartitions({ offline, underMinIsr, underReplicated }) {
-  const all = [
-    ...offline.partitions.map((row) => ({ ...row, state: badge("Offline", "critical") })),
-    ...underMinIsr.partitions.map((row) => ({ ...row, state: badge("Under min ISR", "critical") })),
-    ...underReplicated.partitions.map((row) => ({ ...row, state: badge("Under-replicated", "warning") })),
-  ];
-  const rows = all.filter((row, index) => all.findIndex((other) => other.topic === row.topic && other.partition === row.partition) === index);
-  if (rows.length === 0) return null;
-  const isSample = [offline, underMinIsr, underReplicated].some((sample) => sample.count > sample.partitions.length);
+function unhealthyPartitions({ unhealthy }) {
+  if (unhealthy.total === 0) return null;
   return card(
-    { title: "Unhealthy partitions", note: isSample && `The first ${plural(rows.length, "partition")}` },
+    { title: "Unhealthy partitions" },
     div(
       { class: "short" },
-      dataTable({ rows }, { label: "Unhealthy partitions", none: "" }, [
+      dataTable(unhealthy, { label: "Unhealthy partitions", none: "" }, [
         { title: "Topic", cell: (row) => topicLink(row.topic) },
         { title: "Partition", isNumber: true, cell: (row) => row.partition },
-        { title: "State", cell: (row) => row.state },
+        { title: "State", cell: ({ state }) => badge(STATES[state], state === "under_replicated" ? "warning" : "critical") },
         { title: "Replicas", cell: replicaList },
       ]),
     ),
@@ -132,8 +123,8 @@ function quorum({ leaderEpoch, highWatermark, replicas }) {
       { title: "Node", cell: (row) => row.id },
       { title: "Role", cell: (row) => badge(sentence(row.role), row.role === "leader" ? "info" : "neutral") },
       { title: "Software", isMinor: true, cell: softwareName },
-      { title: "Log end offset", isMinor: true, isNumber: true, cell: (row) => count(row.logEndOffset) },
-      { title: "Lag", isNumber: true, cell: (row) => count(row.lag) },
+      { title: "Log end offset", isMinor: true, isNumber: true, cell: (row) => (row.logEndOffset === "-1" ? UNKNOWN : count(row.logEndOffset)) },
+      { title: "Lag", isNumber: true, cell: (row) => (row.logEndOffset === "-1" ? UNKNOWN : count(row.lag)) },
       {
         title: "Last fetch",
         isNumber: true,

@@ -3,10 +3,10 @@
 /** @import { RecordsQuery } from "../../../types/cluster.js" */
 /** @import { Letter, Planned } from "../../lib/dead-letters.js" */
 import { Dialog } from "../../components/dialog.js";
-import { actionButton, choice, field, useFields } from "../../components/fields.js";
+import { actionButton, checkbox, choice, field, useFields } from "../../components/fields.js";
 import { failure, loading, notice } from "../../components/notice.js";
-import { Failure } from "../../lib/api.js";
-import { LETTERS_MAX, findLetters, moveNext, pendingOf, planMove, wasSent } from "../../lib/dead-letters.js";
+import { Failure, identity, report } from "../../lib/api.js";
+import { LETTERS_MAX, findLetters, moveNext, planMove, wasMoved } from "../../lib/dead-letters.js";
 import { count, plural } from "../../lib/format.js";
 import { href } from "../../lib/location.js";
 import { usePermissions } from "../../lib/permissions.js";
@@ -19,22 +19,28 @@ const MESSAGES_MAX = 5;
  * @param {object} props
  * @param {string} props.from The dead-letter topic.
  * @param {Letter[]} props.letters Must not change.
- * @param {RecordsQuery} [props.query] If it has more results than `letters`.
+ * @param {RecordsQuery} [props.query] If it may have more results than `letters`.
  * @param {() => void} props.onClose
  */
 export function MoveBack({ from, letters, query, onClose }) {
-  const [values, bind] = useFields({ scope: "shown", topic: "" });
+  const [values, bind] = useFields({ scope: "all", topic: "" });
   const { plan, decodeError, error } = usePlan(from, letters, values.scope === "all" ? query : undefined);
-  const { isMoving, move, stop } = useMove(from, plan ?? []);
-  const pending = grouped(plan ?? [], (letter) => (letter.isMoved ? null : letter.topic));
+  const { isMoving, move, stop } = useMove(from);
+  const [withDoubtful, setWithDoubtful] = useState(false);
+  const doubtful = plan?.filter(({ outcome }) => outcome === "in_doubt") ?? [];
+  const pending = grouped(plan ?? [], ({ outcome, topic }) => (!outcome || (outcome === "in_doubt" && withDoubtful) ? topic : null));
   const [topic, chosen = []] = pending.find(([name]) => name === values.topic) ?? pending.at(0) ?? [];
   const may = usePermissions({ topic: topic ?? from });
   const canMove = topic !== undefined && may("WRITE");
   /** @type {[string, string][]} */
-  const scopes = [["shown", "Those shown"], ["all", `All that match, up to the oldest ${count(LETTERS_MAX)}`]];
+  const scopes = [["all", `All that match, oldest first, up to ${count(LETTERS_MAX)}`], ["shown", "Only those shown"]];
   const body = [
     query && !isMoving && field("Dead letters", choice(bind("scope"), scopes)),
     error ? failure(error) : plan ? outcomes(plan) : loading(),
+    doubtful.length > 0 && [
+      messages("warning", doubtful, `${plural(doubtful.length, "dead letter")} in doubt. Look for them in their original topic.`),
+      !isMoving && checkbox("Send those in doubt again, which may duplicate them", withDoubtful, setWithDoubtful),
+    ],
     undecodedNotice(decodeError),
     plan?.length === 0 && !decodeError && notice("info", "This tab has already sent these dead letters back."),
     pending.length > 1 && !isMoving &&
@@ -42,13 +48,14 @@ export function MoveBack({ from, letters, query, onClose }) {
     topic && [
       p("Produces ", strong(plural(chosen.length, "record")), " to ", code(topic), ". Every group that reads that topic receives them again."),
       p({ class: "muted" }, "The dead letters stay in ", code(from), ", because Kafka cannot delete single records."),
-      chosen.some((letter) => wasSent(from, letter)) && notice("warning", "This tab has already sent this dead letter back."),
-      messages("warning", chosen),
+      chosen.some((letter) => wasMoved(from, letter)) && notice("warning", "This tab has already sent this dead letter back."),
+      messages("warning", chosen.filter(({ outcome }) => !outcome)),
       !canMove && !may.isPending && notice("info", "You are not authorized to write to ", code(topic), "."),
     ],
     isMoving && div(actionButton("Stop", stop, "small")),
   ];
-  return h(Dialog, { title: "Move dead letters back", body, submit: canMove ? "Move back" : null, confirm: canMove ? topic : undefined, onSubmit: move, onClose });
+  const onSubmit = (/** @type {string} */ confirmed) => move(chosen, confirmed).finally(() => setWithDoubtful(false));
+  return h(Dialog, { title: "Move dead letters back", body, submit: canMove ? "Move back" : null, confirm: canMove ? topic : undefined, onSubmit, onClose });
 }
 
 /**
@@ -62,7 +69,7 @@ function usePlan(from, letters, query) {
     const stop = new AbortController();
     const { signal } = stop;
     // A single letter can be sent again on purpose.
-    const unsent = letters.filter((letter) => letters.length === 1 || !wasSent(from, letter));
+    const unsent = letters.filter((letter) => letters.length === 1 || !wasMoved(from, letter));
     const load = async () => {
       const found = query ? await findLetters(query, signal) : { letters: unsent, decodeError: null };
       return { plan: await planMove(from, found.letters, signal), decodeError: found.decodeError };
@@ -74,48 +81,49 @@ function usePlan(from, letters, query) {
   return state;
 }
 
-/**
- * @param {string} from
- * @param {Planned[]} plan
- */
-function useMove(from, plan) {
-  // Each new object renders the progress in `plan`.
+/** @param {string} from */
+function useMove(from) {
+  // Each new object renders the progress, which is in the letters.
   const [{ isMoving }, setState] = useState({ isMoving: false });
-  const isStopped = useRef(false);
-  const stop = () => void (isStopped.current = true);
-  useLayoutEffect(() => stop, []);
-  /** @param {string} topic */
-  const move = async (topic) => {
-    isStopped.current = false;
+  const state = useRef(/** @type {"running" | "stopped" | "closed"} */ ("running"));
+  useLayoutEffect(() => () => void (state.current = "closed"), []);
+  /** @type {(letters: Planned[], topic: string) => Promise<void>} */
+  const move = async (letters, topic) => {
+    const [left, owner] = [[...letters], identity()];
+    state.current = /** @type {typeof state.current} */ ("running");
     try {
       do setState({ isMoving: true });
-      while ((await moveNext(from, plan, topic)) && !isStopped.current && pendingOf(plan, topic).length > 0);
+      while ((await moveNext(from, left, topic)) && state.current === "running" && left.length > 0);
     } finally {
       setState({ isMoving: false });
+      const doubtful = left.filter(({ outcome }) => outcome === "in_doubt").length;
+      const rest = `${count(doubtful)} in doubt, ${count(left.length - doubtful)} not moved`;
+      if (state.current === "closed") report(`Moved ${count(letters.length - left.length)} of ${plural(letters.length, "dead letter")} from ${from} to ${topic}: ${rest}.`, owner);
     }
   };
-  return { isMoving, move, stop };
+  return { isMoving, move, stop: () => void (state.current = "stopped") };
 }
 
 /** @param {Planned[]} plan */
 function outcomes(plan) {
-  const moved = grouped(plan, (letter) => (letter.isMoved ? letter.topic : null));
+  const moved = grouped(plan, (letter) => (letter.outcome === "moved" ? letter.topic : null));
+  const failed = plan.filter(({ topic }) => topic === null);
   return [
     moved.map(([topic, own]) => notice("good", `Moved ${plural(own.length, "record")} to `, a({ href: href(["topics", topic]) }, topic), ".")),
-    messages("critical", plan.filter(({ topic }) => topic === null)),
+    messages("critical", failed, `${plural(failed.length, "dead letter")} left out`),
   ];
 }
 
 /**
  * @param {"warning" | "critical"} tone
  * @param {Planned[]} letters
+ * @param {string} [title]
  */
-function messages(tone, letters) {
+function messages(tone, letters, title) {
   const groups = grouped(letters, ({ message }) => message);
   const lines = groups.slice(0, MESSAGES_MAX).map(([message, [{ partition, offset }, ...more]]) =>
     div(`Partition ${partition}, offset ${offset}`, more.length > 0 && ` and ${count(more.length)} more`, `: ${message}`));
-  const title = tone === "critical" && strong(`${plural(letters.length, "dead letter")} left out`);
-  return lines.length > 0 && notice(tone, title, lines, groups.length > MESSAGES_MAX && "…");
+  return (title ? letters : lines).length > 0 && notice(tone, title && strong(title), lines, groups.length > MESSAGES_MAX && "…");
 }
 
 /**

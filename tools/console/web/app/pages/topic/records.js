@@ -116,7 +116,7 @@ function Results({ query }) {
     isLive && actionButton(isRunning ? "Pause" : "Resume", toggle, "small"),
     isSearching && actionButton("Stop", toggle, "small"),
     switcher("segments", "Format", FORMATS.map((to) => [FORMAT_NAMES[to], hrefWith({ format: to }), to === format])),
-    records.length > 0 && h(ListActions, { query, records, hasMore: !isLive && Boolean(scan?.cursor ?? scan?.isTrimmed) }),
+    records.length > 0 && h(ListActions, { query, records, hasMore: Boolean(scan?.cursor ?? scan?.isTrimmed) }),
   ];
   const note = isLive ? badge(isRunning ? "Live" : "Paused", isRunning ? "good" : "neutral") : scan?.cursor && isSearch(query) && progress(scan, isRunning);
   const none = isLive ? "Waiting for new records…" : scan?.cursor ? `No ${isSearch(query) ? "match" : "record"} so far.` : "No records found.";
