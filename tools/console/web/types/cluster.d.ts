@@ -243,6 +243,10 @@ export interface Records {
   /** How far this response has moved the cursor, and how far it has left to go, over the partitions whose offsets are known. */
   passedOffsets: number;
   remainingOffsets: number;
+  /** The partitions that could not be read. The cursor tries them again. */
+  unreadPartitions: number[];
+  /** `live` has continued at the start of a new topic of this name. Any other scan fails with `conflict` then. */
+  isRecreated: boolean;
   /** Why a filter could not decode a record, which therefore might have matched. */
   decodeError: string | null;
   /** Set if a filter looks like another syntax. It is taken literally, and a search that finds nothing in a single response fails with this. */

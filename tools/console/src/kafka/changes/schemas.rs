@@ -105,7 +105,9 @@ impl<'a> TopicSchemas<'a> {
         let (subject, name, mut found) = (part.subject(self.topic), part.name(), Candidates::default());
         let sampled = Vec::from_iter(self.sample.iter().filter_map(|record| record[part as usize].as_ref()));
         let (mut seen, mut failure) = (Vec::new(), None);
-        for decoded in &sampled {
+        // Among records without a schema id, one that does not decode only looks like the wire format.
+        let is_mostly_plain = 2 * sampled.iter().filter(|it| it.framing.is_none()).count() >= sampled.len();
+        for decoded in sampled.iter().filter(|it| !is_mostly_plain || it.error.is_none()) {
             let Some(framing) = decoded.framing.filter(|it| !seen.contains(&it.id)) else { continue };
             if seen.len() == CANDIDATES_MAX {
                 break;

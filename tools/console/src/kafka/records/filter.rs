@@ -64,9 +64,9 @@ impl Filter {
         self.key.is_none() && self.header.is_none() && self.text.is_none() && self.field.is_none()
     }
 
-    /// False only if no record of a batch has the text in its bytes.
+    /// False only if no record of a batch has the text in its bytes, escaped or not.
     pub fn may_have_text(&self, records: &[u8]) -> bool {
-        self.text.as_ref().is_none_or(|text| text.may_be_in(records))
+        self.text.as_ref().is_none_or(|text| text.may_be_in(records) || text.may_be_escaped_in(records))
     }
 
     /// Whether decoding can reveal a text that is not in a record's bytes.
@@ -149,7 +149,8 @@ fn texts(decoded: &Decoded) -> impl Iterator<Item = &[u8]> {
 
 /// Only the whole name of the type counts, or a search for `order` would find every record of `shop.order`.
 fn shows(decoded: &Decoded, text: &Needle) -> bool {
-    texts(decoded).any(|json| text.is_in(json)) || decoded.type_name.as_ref().is_some_and(|it| text.names(it))
+    texts(decoded).any(|json| text.is_in_json(json))
+        || decoded.type_name.as_ref().is_some_and(|it| text.names(it))
 }
 
 fn has_field(decoded: &Decoded, field: &Field) -> bool {
@@ -165,5 +166,5 @@ fn part_of<'a>(record: &RecordView<'a>, part: Part) -> Option<&'a [u8]> {
 }
 
 fn has(bytes: Option<&[u8]>, text: &Needle) -> bool {
-    bytes.is_some_and(|bytes| text.is_in(bytes))
+    bytes.is_some_and(|bytes| text.is_in_json(bytes))
 }

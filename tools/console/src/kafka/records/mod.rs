@@ -31,6 +31,9 @@ use partition_scan::PartitionScan;
 use protocol::enums::IsolationLevel::{ReadCommitted, ReadUncommitted};
 use scan::{Scan, Stop};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+const RECREATED: &str = "The topic was deleted and created again. Load the records again.";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Start {
@@ -65,9 +68,14 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
             index.unwrap_or(0)
         )));
     }
-    let mut positions: Positions = match call.param("cursor") {
+    // A cursor ends with its topic's id, because its offsets mean nothing in another topic of the same name.
+    let previous = call.param("cursor").map(|cursor| cursor.split_once('~').unwrap_or((cursor, "")));
+    let is_recreated = previous.is_some_and(|(_, id)| !id.is_empty() && id != topic.id.to_string());
+    let mut positions: Positions = match previous {
         None => vec![None; partitions.len()],
-        Some(cursor) => context.state.cursors.read(cursor)?,
+        Some(_) if is_recreated && query.start == Start::Live => Vec::new(),
+        Some(_) if is_recreated => return Err(Failure::conflict(RECREATED)),
+        Some((cursor, _)) => context.state.cursors.read(cursor)?,
     };
     // A partition that was added meanwhile has only new records.
     positions.resize(partitions.len(), Some(0));
@@ -78,7 +86,11 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         |scans: &[PartitionScan]| scans.iter().map(PartitionScan::beyond_cursor).fold(0, i64::saturating_add);
     let (left_before, detector) = (left(&scans), context.access.detector(&topic.name));
     let page = Scan::new(&brokers, &topic.name, &query, detector, &mut warnings).run(&mut scans)?;
+    let mut unread = BTreeSet::from_iter(partitions.iter().map(|partition| partition.index));
     for scan in &scans {
+        if !scan.has_failed {
+            unread.remove(&scan.partition);
+        }
         positions[scan.slot] = Some(scan.cursor());
     }
     let is_complete =
@@ -88,15 +100,19 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         return Err(Failure::invalid(doubt));
     }
     let cursor = (query.start == Start::Live || !is_complete)
-        .then(|| context.state.cursors.write(positions, call.param("cursor")));
+        .then(|| context.state.cursors.write(positions, previous.map(|(cursor, _)| cursor)));
+    let passed = left_before - left(&scans);
     Ok(json!({
         "entries": page.entries.iter().map(entry::Entry::to_json).collect::<Value>(),
-        "cursor": cursor,
+        "cursor": cursor.map(|cursor| format!("{cursor}~{}", topic.id)),
         "stopped": page.stop.name(),
-        "scannedRecords": page.scanned.records,
+        // The next page scans again what this one has scanned beyond its cursor.
+        "scannedRecords": passed.min(page.scanned.records as i64),
         "scannedBytes": page.scanned.bytes,
-        "passedOffsets": left_before - left(&scans),
+        "passedOffsets": passed,
         "remainingOffsets": left(&scans),
+        "unreadPartitions": unread,
+        "isRecreated": is_recreated,
         "decodeError": page.decode_error,
         "filterDoubt": query.filter.doubt(),
         "skippedRecords": skipped,

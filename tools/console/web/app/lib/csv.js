@@ -1,10 +1,12 @@
-// Records as CSV (RFC 4180) that a spreadsheet reads as text.
+// Records as CSV (RFC 4180) that a spreadsheet reads as text. Replacing each `\uXXXX` of a cell by its character restores the data.
 
 /** @import { Payload, RecordEntry } from "../../types/cluster.js" */
-import { escaped } from "./text.js";
+import { HIDDEN, unicodeEscape } from "./text.js";
 
-/** Where a formula could start: at the start of a cell, or after `;`, which separates cells in some locales. */
-const FORMULA = /(^|;)(?=[\s"]*[=+\-@＝＋－＠])/g;
+/** The sign of a formula: at the start of a cell, or after `;`, which separates cells in some locales. */
+const FORMULA = /[=+\-@＝＋－＠](?<=(?:^|;)[\s"]*.)/u;
+/** Those, hidden characters, and a backslash that would start an escape. */
+const ESCAPED = new RegExp(`${FORMULA.source}|${HIDDEN.source}|\\\\(?=u)`, "gu");
 const COLUMNS = ["partition", "offset", "timestamp", "key", "key_encoding", "value", "value_encoding", "headers", "truncated"];
 /** Added if any record has them. */
 const DECODED_COLUMNS = ["key", "value"].flatMap((part) => ["decoded", "format", "schema_id", "error"].map((name) => `${part}_${name}`));
@@ -12,7 +14,7 @@ const DECODED_COLUMNS = ["key", "value"].flatMap((part) => ["decoded", "format",
 /** @param {RecordEntry[]} records */
 export function recordsCsv(records) {
   const hasDecoded = records.some(({ key, value }) => key?.decoded ?? value?.decoded);
-  const columns = hasDecoded ? [...COLUMNS, ...DECODED_COLUMNS] : COLUMNS;
+  const columns = [...COLUMNS, ...(hasDecoded ? DECODED_COLUMNS : []), "transaction"];
   const rows = records.map((record) => {
     const payloads = [record.key, record.value, ...record.headers.map(({ value }) => value)];
     const headers = record.headers.map(({ name, value }) => ({ name, value: value?.data ?? null, encoding: value?.encoding }));
@@ -25,6 +27,7 @@ export function recordsCsv(records) {
       JSON.stringify(headers),
       String(payloads.some((payload) => payload?.truncated || payload?.decoded?.truncated) || record.headerCount > headers.length),
       ...(hasDecoded ? [record.key, record.value].flatMap(decodedCells) : []),
+      record.transaction ?? "",
     ];
   });
   // The byte order mark makes Excel read UTF-8.
@@ -44,5 +47,5 @@ function decodedCells(payload) {
 
 /** @param {string} text */
 function cell(text) {
-  return `"${escaped(text).replace(FORMULA, "$1'").replaceAll('"', '""')}"`;
+  return `"${text.replace(ESCAPED, (run) => Array.from(run, unicodeEscape).join("")).replaceAll('"', '""')}"`;
 }

@@ -43,7 +43,11 @@ export function href(path, params = {}) {
  * @param {Params} changes
  */
 export function hrefWith(changes) {
-  return href(segments(), { ...Object.fromEntries(new URLSearchParams(split()[1])), ...changes });
+  return href(segments(), { ...params(), ...changes });
+}
+
+export function params() {
+  return Object.fromEntries(new URLSearchParams(split()[1]));
 }
 
 /**

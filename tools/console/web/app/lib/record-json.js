@@ -1,16 +1,15 @@
 // A record as one line of JSON. Decoded JSON is inserted as text, because parsing it would round 64-bit numbers.
 
-/** @import { Payload } from "../../types/cluster.js" */
-/** @import { WholeRecord } from "../../types/resend.js" */
+/** @import { Payload, RecordEntry } from "../../types/cluster.js" */
 import { escaped } from "./text.js";
 
 /**
  * @param {string} topic
- * @param {WholeRecord} record
+ * @param {RecordEntry} record
  */
-export function recordJson(topic, { partition, offset, timestamp, key, value, headers, headerCount }) {
+export function recordJson(topic, { partition, offset, timestamp, key, value, headers, headerCount, transaction }) {
   const list = headers.map((header) => object({ name: header.name }, { value: payloadJson(header.value) }));
-  const fields = { topic, partition, offset, timestamp, headersTruncated: headerCount > headers.length || undefined };
+  const fields = { topic, partition, offset, timestamp, transaction: transaction ?? undefined, headersTruncated: headerCount > headers.length || undefined };
   // Hidden characters occur only inside strings, where their escapes are also JSON's.
   return `${escaped(object(fields, { key: payloadJson(key), value: payloadJson(value), headers: `[${list.join(",")}]` }))}\n`;
 }

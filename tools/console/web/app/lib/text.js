@@ -1,7 +1,7 @@
 // Makes control, bidirectional and zero-width characters visible, so that no name or record can pose as another.
 
 /** Joiners are left alone, because emoji and several scripts need them. */
-const HIDDEN = /([\p{Cc}\p{Bidi_Control}\u00ad\u115f\u1160\u180e\u200b\u2028\u2029\u2060-\u206f\u3164\ufeff\uffa0]+)/u;
+export const HIDDEN = /([\p{Cc}\p{Bidi_Control}\u00ad\u115f\u1160\u180e\u200b\u2028\u2029\u2060-\u206f\u3164\ufeff\uffa0]+)/u;
 /** @type {Record<string, string>} */
 const SHORT_ESCAPES = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
@@ -10,7 +10,7 @@ const SHORT_ESCAPES = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
  * @param {string} text
  */
 export function runs(text) {
-  return text.split(HIDDEN).map((run, index) => (index % 2 === 0 ? run : Array.from(run, escapeOf).join("")));
+  return text.split(HIDDEN).map((run, index) => (index % 2 === 0 ? run : Array.from(run, (it) => SHORT_ESCAPES[it] ?? unicodeEscape(it)).join("")));
 }
 
 /** @param {string} text */
@@ -24,6 +24,6 @@ export function trimmed(name) {
 }
 
 /** @param {string} character */
-function escapeOf(character) {
-  return SHORT_ESCAPES[character] ?? `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+export function unicodeEscape(character) {
+  return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }

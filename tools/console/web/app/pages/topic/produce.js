@@ -1,12 +1,12 @@
 // The dialog that produces a record: as text, as bytes, or as JSON that the node encodes with the topic's schema.
 
-/** @import { PayloadInput } from "../../../types/cluster.js" */
+/** @import { PayloadInput, Produced } from "../../../types/cluster.js" */
 /** @import { PartSchemas } from "../../../types/records.js" */
 import { Dialog } from "../../components/dialog.js";
 import { choice, field, numberInput, optionalNumber, parsePairs, textArea, textInput, useFields } from "../../components/fields.js";
 import { notice } from "../../components/notice.js";
 import { post } from "../../lib/api.js";
-import { href } from "../../lib/location.js";
+import { href, params, segments } from "../../lib/location.js";
 import { useGet } from "../../lib/poll.js";
 import { div, h } from "../../lib/view.js";
 import { DECODED_NAMES } from "./payload-view.js";
@@ -19,7 +19,7 @@ export function Produce({ topic, partitionCount, onClose }) {
   const [values, bind] = useFields({ key: "", keyAs: "utf8", value: "", valueAs: "utf8", headers: "", partition: "" });
   const schemas = useGet("records/schemas", { topic }, SCHEMAS_INTERVAL_MS).data;
   const produce = async () => {
-    const { partition, offset } = await post("records/produce", {
+    const produced = await post("records/produce", {
       topic,
       partition: optionalNumber(values.partition),
       key: values.key === "" ? null : payload(values.key, values.keyAs),
@@ -27,7 +27,7 @@ export function Produce({ topic, partitionCount, onClose }) {
       headers: parsePairs(values.headers).map(([name, value]) => ({ name, value: payload(value, "utf8") })),
     });
     onClose();
-    location.assign(href(["topics", topic, "records"], { from: "offset", partition, offset, open: `${partition}:${offset}` }));
+    showProduced(topic, produced);
   };
   const texts = [values.valueAs === "utf8" ? schemas?.value : undefined, values.keyAs === "utf8" && values.key ? schemas?.key : undefined];
   const warning = texts.map((part) => part?.obstacle ?? part?.warning).find(Boolean);
@@ -47,6 +47,16 @@ export function Produce({ topic, partitionCount, onClose }) {
     warning ? notice("warning", warning) : null,
   ];
   return h(Dialog, { title: "Produce record", body, submit: "Produce", onSubmit: produce, onClose });
+}
+
+/**
+ * Opens a new record, and keeps the search of its topic in the address.
+ * @param {string} topic
+ * @param {Produced} record
+ */
+export function showProduced(topic, { partition, offset }) {
+  const position = `${partition}:${offset}`;
+  location.assign(href(["topics", topic, "records"], { ...(segments()[1] === topic && params()), produced: position, open: position }));
 }
 
 /**

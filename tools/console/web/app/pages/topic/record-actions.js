@@ -9,7 +9,6 @@ import { failure, notice } from "../../components/notice.js";
 import { get, post } from "../../lib/api.js";
 import { recordsCsv } from "../../lib/csv.js";
 import { isDeadLetter, positionOf } from "../../lib/dead-letters.js";
-import { href } from "../../lib/location.js";
 import { bytesOf, preferText } from "../../lib/payload.js";
 import { usePermissions } from "../../lib/permissions.js";
 import { recordJson } from "../../lib/record-json.js";
@@ -18,6 +17,7 @@ import { trimmed } from "../../lib/text.js";
 import { Fragment, button, div, h, p, useState } from "../../lib/view.js";
 import { MoveBack } from "./move-back.js";
 import { plainText } from "./payload-view.js";
+import { showProduced } from "./produce.js";
 
 const COPIED_MS = 2000;
 
@@ -43,7 +43,7 @@ export function RecordActions({ topic, record }) {
   const [dialog, setDialog] = useState(/** @type {"again" | "back" | null} */ (null));
   const onClose = () => setDialog(null);
   const may = usePermissions({ topic });
-  const text = async () => recordJson(topic, await readWhole(topic, record));
+  const text = async () => recordJson(topic, { ...record, ...(await readWhole(topic, record)) });
   const save = async () => download(`${fileName(topic, record)}.json`, await text(), "application/json");
   return toolbar(
     h(SaveButtons, { what: "record", text, save }),
@@ -98,9 +98,9 @@ function ProduceAgain({ from, record, onClose }) {
   const topic = trimmed(values.topic);
   const fallback = topic === from ? record.partition : undefined;
   const produce = async () => {
-    const { partition, offset } = await post("records/resend", { from, record: positionOf(record), topic, partition: optionalNumber(values.partition) ?? fallback });
+    const produced = await post("records/resend", { from, record: positionOf(record), topic, partition: optionalNumber(values.partition) ?? fallback });
     onClose();
-    location.assign(href(["topics", topic, "records"], { from: "offset", partition, offset, open: `${partition}:${offset}` }));
+    showProduced(topic, produced);
   };
   const body = [
     p(`Produces the exact key, value and headers of partition ${record.partition}, offset ${record.offset}, with the current time.`),

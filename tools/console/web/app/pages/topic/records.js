@@ -6,9 +6,9 @@ import { actionButton, checkbox, choice, field, numberInput, textInput, timeInpu
 import { card, switcher } from "../../components/layout.js";
 import { badge, bar, inline } from "../../components/marks.js";
 import { empty, failure, loading, notice, warnings } from "../../components/notice.js";
-import { bytes, count, dateTime, plural } from "../../lib/format.js";
+import { bytes, count, dateTime, plural, ranges } from "../../lib/format.js";
 import { choiceParam, hrefWith, numberParam, param } from "../../lib/location.js";
-import { button, div, form, h, span, useLayoutEffect, useState } from "../../lib/view.js";
+import { a, button, div, form, h, span, useLayoutEffect, useState } from "../../lib/view.js";
 import { undecodedNotice } from "./payload-view.js";
 import { ListActions } from "./record-actions.js";
 import { recordTable } from "./record-table.js";
@@ -35,13 +35,17 @@ export function Records({ topic, partitionCount }) {
     ignoreCase: param("ignoreCase") === "true",
     uncommitted: param("uncommitted") === "true",
   };
-  const key = JSON.stringify(query);
+  // A produced record is shown in place of the results, and the form keeps its query.
+  const produced = /^(\d+):(\d+)$/.exec(param("produced") ?? "");
+  /** @type {RecordsQuery} */
+  const shown = produced ? { topic, from: "offset", partition: Number(produced[1]), offset: produced[2] } : query;
   // Submitting an unchanged query reads the records again.
   const [repeats, setRepeats] = useState(0);
   return div(
     { class: "stack" },
     h(QueryForm, { query, partitionCount, onRepeat: () => setRepeats(repeats + 1) }),
-    h(Results, { key: `${repeats} ${key}`, query }),
+    produced && notice("info", "Showing the record that you produced. ", a({ href: hrefWith({ produced: null, open: null }) }, "Back to the search")),
+    h(Results, { key: `${repeats} ${JSON.stringify(shown)}`, query: shown }),
   );
 }
 
@@ -79,6 +83,7 @@ function QueryForm({ query, partitionCount, onRepeat }) {
       ignoreCase: ignoresCase ? "true" : null,
       uncommitted: isUncommitted ? "true" : null,
       open: null,
+      produced: null,
     });
     if (next === hrefWith({ open: null })) onRepeat();
     location.assign(next);
@@ -112,6 +117,7 @@ function Results({ query }) {
   const isSearching = isRunning && !isLive && isSearch(query) && Boolean(scan?.cursor);
   const format = choiceParam("format", FORMATS);
   const records = scan?.entries.filter((entry) => entry.type === "record") ?? [];
+  const unread = scan?.unreadPartitions ?? [];
   const actions = [
     isLive && actionButton(isRunning ? "Pause" : "Resume", toggle, "small"),
     isSearching && actionButton("Stop", toggle, "small"),
@@ -123,6 +129,7 @@ function Results({ query }) {
   return div(
     { class: "stack", "aria-busy": !scan && !error },
     error && failure(error),
+    unread.length > 0 && notice("warning", `${unread.length > 1 ? "Partitions" : "Partition"} ${ranges(unread)} could not be ${isSearch(query) ? "searched" : "read"}.`),
     scan && warnings(scan.warnings),
     scan?.filterDoubt && records.length === 0 && notice("warning", scan.filterDoubt),
     undecodedNotice(scan?.decodeError),
@@ -159,7 +166,8 @@ function isSearch(query) {
  * @param {Scan} scan
  * @param {boolean} isRunning
  */
-function progress({ passedOffsets, remainingOffsets }, isRunning) {
+function progress({ passedOffsets, remainingOffsets, unreadPartitions }, isRunning) {
+  if (unreadPartitions.length > 0) return badge("Incomplete", "warning");
   const done = Math.floor((100 * passedOffsets) / Math.max(1, passedOffsets + remainingOffsets));
   const state = inline(bar(done / 100, isRunning ? "info" : "neutral"), span(`${done}% searched`), !isRunning && badge("Paused"));
   return span({ role: "progressbar", "aria-label": "Search", "aria-valuenow": done }, state);

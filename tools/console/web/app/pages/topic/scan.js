@@ -30,7 +30,7 @@ export function useScan(query) {
     try {
       const page = await get("records", { ...query, limit, cursor: scan.current?.cursor ?? undefined }, signal);
       if (signal.aborted) return null;
-      scan.current = merge(scan.current, page, isLive);
+      scan.current = merge(page.isRecreated ? undefined : scan.current, page, isLive);
       setState({ scan: scan.current });
       return page;
     } catch (thrown) {

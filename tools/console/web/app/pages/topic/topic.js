@@ -5,7 +5,7 @@
 import { changeButton } from "../../components/fields.js";
 import { page, stats, switcher } from "../../components/layout.js";
 import { badge, muted, replicaList } from "../../components/marks.js";
-import { exceptDenied, loaded, warnings } from "../../components/notice.js";
+import { exceptDenied, loaded, notice, warnings } from "../../components/notice.js";
 import { PAGE_ROWS, dataTable } from "../../components/table.js";
 import { session } from "../../lib/api.js";
 import { bytes, count, rate, sentence } from "../../lib/format.js";
@@ -13,7 +13,7 @@ import { growth, observe } from "../../lib/history.js";
 import { href, numberParam } from "../../lib/location.js";
 import { afterPermissions, mayOnCluster, usePermissions } from "../../lib/permissions.js";
 import { useGet } from "../../lib/poll.js";
-import { a, div, h, useState } from "../../lib/view.js";
+import { a, div, h, useRef, useState } from "../../lib/view.js";
 import { GroupList } from "../groups.js";
 import { AddPartitions, DeleteTopic } from "./changes.js";
 import { Configs } from "./configs.js";
@@ -31,6 +31,9 @@ export function Topic({ name, tab: requested }) {
   const [dialog, setDialog] = useState(/** @type {"produce" | "grow" | "replicate" | "empty" | "delete" | null} */ (null));
   const onClose = () => setDialog(null);
   const { data } = topic;
+  const firstId = useRef(data?.id);
+  firstId.current ??= data?.id;
+  const isRecreated = data !== undefined && data.id !== firstId.current;
   const partitionCount = data?.partitions.total ?? 0;
   const isOnlyCompacted = data?.configs?.some((config) => config.name === "cleanup.policy" && /^(?!.*delete).*compact/.test(config.value ?? ""));
   /** @param {Parameters<typeof may>[0]} operation */
@@ -47,6 +50,7 @@ export function Topic({ name, tab: requested }) {
         mayEdit("WRITE") && changeButton("Produce record", () => setDialog("produce"), "primary"),
       ],
     },
+    isRecreated && notice("warning", "This topic was deleted and created again since you opened the page. Oldest shows all its records."),
     loaded(topic, (shown) => [warnings(exceptDenied(shown.warnings)), figures(shown, load)]),
     data && [
       switcher("tabs", "Topic", tabs.map((to) => [sentence(to), href(["topics", name, to]), to === tab])),
