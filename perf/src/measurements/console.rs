@@ -67,6 +67,7 @@ pub fn measure(setup: &Setup, rounds: usize) -> io::Result<Report> {
     Cpus::one(GENERATOR_CPU).enter()?;
     let mut plan = setup.plan("console", Some(SERVER_CPU))?;
     let admin = plan.add_admin_listener()?;
+    plan.settings.push(("corelog.console.enable", "true".to_owned()));
     let running = Server::Corelog.start(&plan)?;
     let produced = populate(running.at)?;
     sys::sync_filesystem(&std::fs::File::open(&plan.dir)?)?;

@@ -15,7 +15,7 @@ use metadata::config::Props;
 use schema_registry::{Lookups, SchemaRegistry};
 use security::sasl::Mechanism;
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -38,6 +38,7 @@ pub(crate) struct Home {
     pub bootstrap: String,
     /// Whether that listener exchanges PLAIN credentials for a token.
     pub has_oauth_over_plain: bool,
+    /// The first of `log.dirs`.
     pub data_dir: PathBuf,
     /// The SASL mechanisms of all its listeners.
     pub mechanisms: BTreeSet<&'static str>,
@@ -50,6 +51,7 @@ pub(crate) struct Home {
 /// A signed-in user, or the anonymous user on a cluster without sign-in.
 #[derive(Debug)]
 pub(crate) struct User {
+    /// `None` on a cluster without sign-in.
     pub name: Option<String>,
     /// `None` for a token, whose principal may come from any of its claims.
     pub principal: Option<String>,
@@ -148,17 +150,6 @@ impl Access {
         Self { user, lent: None }
     }
 
-    /// Access to a cluster without TLS and SASL, for tests.
-    pub fn plaintext(bootstrap: &str) -> Result<Self, Failure> {
-        let home = Home {
-            node_id: -1,
-            bootstrap: bootstrap.to_owned(),
-            data_dir: std::env::temp_dir(),
-            ..Home::default()
-        };
-        Ok(Self::new(Arc::new(User::new(None, &home, Props::new())?)))
-    }
-
     /// The admin client, which this call has to itself. A changed timeout lasts only for the call.
     pub fn cluster(&mut self) -> &mut Cluster {
         let (_, cluster) = self.lent.get_or_insert_with(|| {
@@ -177,17 +168,6 @@ impl Access {
         Arc::clone(&lock(&self.user.state))
     }
 
-    /// `host:port` of this node's listener that the console uses.
-    #[must_use]
-    pub fn bootstrap(&self) -> &str {
-        &self.user.home.bootstrap
-    }
-
-    #[must_use]
-    pub fn node_id(&self) -> i32 {
-        self.user.home.node_id
-    }
-
     /// Decodes the keys and values of `topic` during this call.
     #[must_use]
     pub fn detector(&self, topic: &str) -> Detector {
@@ -197,18 +177,6 @@ impl Access {
     /// `None` without a schema registry.
     pub(crate) fn schemas(&self) -> Option<Lookups> {
         self.user.home.schema_registry.as_ref().map(|registry| registry.lookups(SCHEMAS_TIMEOUT))
-    }
-
-    /// The first of `log.dirs`.
-    #[must_use]
-    pub fn data_dir(&self) -> &Path {
-        &self.user.home.data_dir
-    }
-
-    /// `None` on a cluster without sign-in.
-    #[must_use]
-    pub fn user(&self) -> Option<&str> {
-        self.user.name.as_deref()
     }
 }
 

@@ -24,17 +24,6 @@ pub struct Call {
     pub body: Value,
 }
 
-#[derive(Debug)]
-pub enum Reply {
-    Json(Value),
-    /// An attachment. Characters of the name other than `A-Za-z0-9._-` are replaced.
-    Download {
-        content_type: &'static str,
-        file_name: String,
-        body: Vec<u8>,
-    },
-}
-
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
     pub kind: Kind,

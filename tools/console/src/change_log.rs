@@ -3,7 +3,7 @@
 //! Invariant: only the listed fields of a body are logged, because others may hold a password or a record.
 //! Of configs, only the names are logged.
 
-use crate::call::{Call, Failure, Reply};
+use crate::call::{Call, Failure};
 use serde_json::Value;
 
 const ACL_FIELDS: &[&str] = &[
@@ -40,17 +40,16 @@ pub fn describe(call: &Call) -> (String, String) {
 }
 
 /// The `result` field. A change that stops halfway may report that in its response, as `failure`.
-pub fn result(result: &Result<Reply, Failure>) -> &str {
+pub fn result(result: &Result<Value, Failure>) -> &str {
     match result {
         Err(failure) => failure.kind.code(),
-        Ok(Reply::Json(response)) => response["failure"]["code"].as_str().unwrap_or("ok"),
-        Ok(_) => "ok",
+        Ok(response) => response["failure"]["code"].as_str().unwrap_or("ok"),
     }
 }
 
 /// The end of `detail` for a move of dead letters, which may have written fewer than its request lists.
-pub fn moved(result: &Result<Reply, Failure>) -> String {
-    let Ok(Reply::Json(response)) = result else { return String::new() };
+pub fn moved(result: &Result<Value, Failure>) -> String {
+    let Ok(response) = result else { return String::new() };
     response.get("moved").map(|moved| format!(" moved={}", text("", moved))).unwrap_or_default()
 }
 
@@ -84,7 +83,7 @@ mod tests {
     #[test]
     fn a_change_that_stopped_halfway_is_not_logged_as_ok() {
         for (failure, expected) in [(Failure::denied("no").to_json(), "denied"), (Value::Null, "ok")] {
-            assert_eq!(result(&Ok(Reply::Json(json!({"moved": ["0:1"], "failure": failure})))), expected);
+            assert_eq!(result(&Ok(json!({"moved": ["0:1"], "failure": failure}))), expected);
         }
     }
 }

@@ -63,7 +63,7 @@ impl Permissions<'_> {
 
     /// Empty if there is nothing to check, or no broker to check it.
     fn cluster_operations(&mut self) -> Result<i32, Failure> {
-        let access = self.access.as_mut().filter(|access| self.has_authorizer || access.user().is_some());
+        let access = self.access.as_mut().filter(|access| self.has_authorizer || access.user.name.is_some());
         let Some(access) = access else { return Ok(0) };
         let cached = lock(&access.user.grants).cluster;
         if let Some((_, operations)) = cached.filter(|(at, _)| at.elapsed() < GRANT_AGE_MAX) {

@@ -1,9 +1,9 @@
 //! Builds the console's HTTP responses, each with the headers that keep a browser from running or leaking its
 //! content.
 
-use crate::call::{Failure, Reply};
+use crate::call::Failure;
 use bytes::Bytes;
-use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, LOCATION};
+use http::header::{CONTENT_TYPE, LOCATION};
 use http::{HeaderName, HeaderValue, StatusCode};
 use serde_json::{Value, json};
 
@@ -55,32 +55,6 @@ pub fn redirect(location: &'static str) -> Response {
     response
 }
 
-pub fn reply(reply: Reply) -> Response {
-    match reply {
-        Reply::Json(value) => json(&value),
-        Reply::Download { content_type, file_name, body } => {
-            let plain = |c: char| if c.is_ascii_alphanumeric() || "._-".contains(c) { c } else { '_' };
-            let name: String = file_name.chars().map(plain).collect();
-            let disposition = HeaderValue::try_from(format!("attachment; filename=\"{name}\""));
-            let mut response = new(StatusCode::OK, content_type, body.into());
-            response.headers_mut().insert(CONTENT_DISPOSITION, disposition.expect("the name is plain ASCII"));
-            response
-        }
-    }
-}
-
 fn status_of(failure: &Failure) -> StatusCode {
     StatusCode::from_u16(failure.kind.status()).expect("every kind has a status of three digits")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_download_file_name_cannot_inject_http_headers() {
-        let file_name = "a\"\r\nx: y/\u{e9}.csv".to_owned();
-        let response = reply(Reply::Download { content_type: "text/csv", file_name, body: Vec::new() });
-        assert_eq!(response.headers()[CONTENT_DISPOSITION], "attachment; filename=\"a___x__y__.csv\"");
-    }
 }

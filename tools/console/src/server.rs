@@ -6,7 +6,7 @@
 //! `corelog.console.changes`.
 
 use crate::access::{Access, User, lock};
-use crate::call::{Call, Failure, Kind, Method, Reply};
+use crate::call::{Call, Failure, Kind, Method};
 use crate::config::{CHANGES, Config, ENABLE, Listener, Mode};
 use crate::guard::{self, Peer, forbidden};
 use crate::permissions::Permissions;
@@ -224,13 +224,13 @@ impl Console {
             }
             _ => {}
         }
-        result.map(response::reply)
+        result.map(|body| response::json(&body))
     }
 
-    fn dispatch(&self, job: &Job, access: Option<&mut Access>) -> Result<Reply, Failure> {
+    fn dispatch(&self, job: &Job, access: Option<&mut Access>) -> Result<Value, Failure> {
         let mut permissions = Permissions { access, has_authorizer: self.config.has_authorizer };
         if job.is_for_node() && job.call.method == Method::Get {
-            return self.node.figures(&job.call, &mut permissions).map(Reply::Json);
+            return self.node.figures(&job.call, &mut permissions);
         }
         let access = permissions.access.as_mut().ok_or_else(|| Failure::unavailable(CONTROLLER_NOTICE))?;
         let has_user = job.session.is_some() || job.admin_user.is_some();
@@ -238,11 +238,11 @@ impl Console {
             let why = format!("Records are off without a sign-in. Set {ENABLE}=true and restart the node.");
             return Err(Failure::new(Kind::RecordsOff, why));
         }
-        let mut reply = kafka::handle(&job.call, access)?;
-        if let (Reply::Json(overview), ["overview"]) = (&mut reply, &job.call.segments()[..]) {
-            kafka::add_node_problems(overview, self.node.problems(&mut permissions));
+        let mut response = kafka::handle(&job.call, access)?;
+        if job.call.segments() == ["overview"] {
+            kafka::add_node_problems(&mut response, self.node.problems(&mut permissions));
         }
-        Ok(reply)
+        Ok(response)
     }
 
     fn sign_in(&self, job: &Job) -> Result<Response, Failure> {
@@ -373,7 +373,7 @@ impl Console {
     }
 
     /// Logs a change request, since the broker's own log shows only this host as the client.
-    fn log_change(&self, job: &Job, result: &Result<Reply, Failure>) {
+    fn log_change(&self, job: &Job, result: &Result<Value, Failure>) {
         let user = job.session.as_ref().and_then(|it| it.user.name.as_deref());
         let user = user.or(job.admin_user.as_deref()).unwrap_or("ANONYMOUS");
         let request = format!("{:?}", job.call.method).to_uppercase() + " " + &job.call.path.join("/");

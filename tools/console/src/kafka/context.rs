@@ -117,7 +117,7 @@ impl<'a> Context<'a> {
     }
 
     fn home(&self) -> (i32, String) {
-        (self.access.node_id(), self.access.bootstrap().to_owned())
+        (self.access.user.home.node_id, self.access.user.home.bootstrap.clone())
     }
 
     pub fn topics(&mut self) -> Result<Arc<Topics>, Failure> {

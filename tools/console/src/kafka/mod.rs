@@ -26,7 +26,7 @@ mod transactions;
 mod warnings;
 
 use crate::access::{Access, REQUEST_TIMEOUT};
-use crate::call::{Call, Failure, Kind, Method, Reply};
+use crate::call::{Call, Failure, Kind, Method};
 use context::Context;
 pub use context::State;
 pub(crate) use overview::add_node_problems;
@@ -36,10 +36,10 @@ use std::time::Instant;
 type Route = fn(&Call, &mut Context<'_>) -> Result<Value, Failure>;
 
 /// Blocks until the response is complete.
-pub fn handle(call: &Call, access: &mut Access) -> Result<Reply, Failure> {
+pub fn handle(call: &Call, access: &mut Access) -> Result<Value, Failure> {
     let mut context = Context::new(access);
     let context = &mut context;
-    let response = match (call.method, call.segments().as_slice()) {
+    match (call.method, call.segments().as_slice()) {
         (Method::Get, ["overview"]) => cached(overview::get, call, context),
         (Method::Get, ["broker"]) => cached(broker::get, call, context),
         (Method::Get, ["reassignments"]) => cached(reassignments::list, call, context),
@@ -77,8 +77,7 @@ pub fn handle(call: &Call, access: &mut Access) -> Result<Reply, Failure> {
         (Method::Post, ["brokers", "drain"]) => change(changes::maintenance::drain, call, context),
         (Method::Post, ["brokers", "restore"]) => change(changes::maintenance::restore, call, context),
         _ => Err(Failure::not_found("The console has no such route.")),
-    };
-    response.map(Reply::Json)
+    }
 }
 
 /// Every route that reads records starts with one of these segments.

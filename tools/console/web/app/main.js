@@ -5,7 +5,7 @@ import { failure, loading } from "./components/notice.js";
 import { Failure, events, identity, refreshSession, session } from "./lib/api.js";
 import { forgetHistory } from "./lib/history.js";
 import { poll } from "./lib/poll.js";
-import { savedTheme, setTheme } from "./lib/preferences.js";
+import { setTheme } from "./lib/preferences.js";
 import { div, h } from "./lib/view.js";
 import { SignIn } from "./pages/sign-in.js";
 import { Shell } from "./shell.js";
@@ -27,7 +27,7 @@ function view() {
   return h(Shell, { key: identity(), session });
 }
 
-setTheme(savedTheme());
+setTheme();
 addEventListener("hashchange", show);
 events.addEventListener("session", () => {
   forgetHistory();

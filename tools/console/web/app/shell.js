@@ -9,8 +9,8 @@ import { events, identity, reports, signOut } from "./lib/api.js";
 import { sentence } from "./lib/format.js";
 import { href, segments } from "./lib/location.js";
 import { useClusterPermissions } from "./lib/permissions.js";
+import { setTheme } from "./lib/preferences.js";
 import { escaped } from "./lib/text.js";
-import { savedTheme, setTheme } from "./lib/preferences.js";
 import { a, aside, div, footer, h, img, main, nav, useErrorBoundary, useLayoutEffect, useRef, useState } from "./lib/view.js";
 import { keepSampling } from "./pages/overview/samples.js";
 import { SECTIONS, homeSection, route } from "./routes.js";
@@ -81,7 +81,7 @@ function Boundary({ section, name, tab }) {
 
 /** @param {{ session: Session }} props */
 function Footer({ session }) {
-  const [theme, showTheme] = useState(savedTheme);
+  const [theme, showTheme] = useState(document.documentElement.dataset.theme ?? "system");
   useLayoutEffect(() => setTheme(theme), [theme]);
   const { error, run } = useAction();
   return footer(

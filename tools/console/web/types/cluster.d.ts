@@ -163,15 +163,8 @@ export interface TopicRow {
 /** `skip` and `limit` page the partitions. */
 export interface TopicQuery { name: string; skip?: number; limit?: number }
 
-export interface Topic {
-  name: string;
+export interface Topic extends TopicRow {
   id: string;
-  internal: boolean;
-  replicationFactor: number;
-  sizeBytes: number | null;
-  replicatedBytes: number | null;
-  endOffsetSum: Int64 | null;
-  recordCount: Int64 | null;
   sampledMs: Millis;
   partitions: Page<Partition>;
   configs: Config[] | null;
@@ -310,6 +303,7 @@ export interface GroupRow {
   protocolType: string;
   state: string;
   coordinator: number;
+  /** `null` if the members or the offsets could not be read. */
   memberCount: number | null;
   topicCount: number | null;
   /** The sum over the partitions whose lag is known; `null` if there is none. */
@@ -326,22 +320,11 @@ export interface GroupRow {
 /** `skip` and `limit` page the partitions, `search` filters them by topic. */
 export interface GroupQuery extends PageQuery { id: string; sort?: "name" | "lag" }
 
-export interface Group {
-  id: string;
-  type: GroupType;
-  protocolType: string;
-  state: string;
-  coordinator: number;
+export interface Group extends Omit<GroupRow, "error"> {
   /** `null` for classic groups, which do not report their generation. */
   epoch: number | null;
   assignor: string;
-  lag: Int64 | null;
-  lagPartial: boolean;
-  deletedLag: Int64 | null;
   sampledMs: Millis;
-  /** `null` if `members` or `topics` could not be read. */
-  memberCount: number | null;
-  topicCount: number | null;
   members: Member[];
   topics: { topic: string; partitionCount: number; lag: Int64 | null }[];
   partitions: Page<GroupPartition>;

@@ -96,7 +96,7 @@ fn drained(
     context: &mut Context<'_>,
     brokers: impl IntoIterator<Item = i32>,
 ) -> Result<BTreeSet<i32>, Failure> {
-    let dir = context.access.data_dir().to_owned();
+    let dir = context.access.user.home.data_dir.clone();
     Ok(drain::drained_brokers(context.cluster(), brokers, &dir)?)
 }
 
@@ -119,8 +119,7 @@ fn start(context: &mut Context<'_>, broker: i32, action: Action) -> Result<Value
     let topics = context.topics()?;
     let mut cluster = context.cluster().fork(&[]);
     cluster.set_timeout(TIME_MAX / 2);
-    let dir = context.access.data_dir();
-    let file = dir.join(file_name(broker)).to_string_lossy().into_owned();
+    let file = context.access.user.home.data_dir.join(file_name(broker)).to_string_lossy().into_owned();
     let mut tasks = lock(&TASKS);
     if let Some((other, _)) = tasks.iter().find(|(_, task)| task.stage == Stage::Running) {
         return Err(Failure::conflict(format!(

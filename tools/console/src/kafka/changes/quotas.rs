@@ -18,6 +18,7 @@ pub fn set(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         match_: part.entity_name,
     });
     let request = DescribeClientQuotasRequest { components: components.collect(), strict: true };
+    // A stored quota with a padded name can still be changed or deleted.
     let checked = entry.entity.iter().filter_map(|it| it.entity_name.as_deref()).try_for_each(check_unpadded);
     if checked.is_err() && context.cluster().describe_quotas(&request)?.is_empty() {
         checked?;

@@ -21,11 +21,8 @@ export function save(name, value) {
   }
 }
 
-/** `system`, `light` or `dark`. */
-export const savedTheme = () => saved("theme") ?? "system";
-
-/** @param {string} theme */
-export function setTheme(theme) {
+/** @param {string} theme `system`, `light` or `dark`; by default the saved one. */
+export function setTheme(theme = saved("theme") ?? "system") {
   document.documentElement.dataset.theme = theme;
   save("theme", theme);
 }

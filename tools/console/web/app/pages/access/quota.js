@@ -53,7 +53,7 @@ export function EditQuota({ quota, onClose }) {
   /** @param {string} key */
   const limit = (key) => field(key, input({ type: "number", min: 0, step: "any", placeholder: "Not set", ...bind(key) }), UNITS[key]);
   const notices = [
-    old && notice("warning", "This entity has a quota already. Each limit that you set replaces its old value: ", old.values.map(({ name, value }) => div(`${name}=${value}`))),
+    old && notice("warning", "This entity has a quota already. Each limit that you set replaces its old value: ", limitList(old)),
     entity.some(({ name }) => /^(User:.*|\*|<default>)$/.test(name ?? "")) && notice("warning", "A name is taken literally. Write a user without User:, and select Default to limit all."),
   ];
   const body = [quota ? entityName(quota) : chosen.fields, rows.map((keys) => div({ class: "row" }, keys.map(limit))), ...notices];

@@ -11,7 +11,7 @@ import { Reassignments } from "./reassignments.js";
 export function BrokerList() {
   return page(
     { title: "Brokers" },
-    loaded(useGet("overview", {}), ({ brokers, warnings: missing }) => [
+    loaded(useGet("overview", { limit: 0 }), ({ brokers, warnings: missing }) => [
       warnings(exceptDenied(missing)),
       h(Brokers, { brokers }),
       mayOnCluster("DESCRIBE") && [h(Reassignments, { broker: undefined }), disks(brokers)],

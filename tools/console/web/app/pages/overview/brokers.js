@@ -119,21 +119,11 @@ function maintenanceBadge(maintenance) {
  * @param {() => void} onClose
  */
 function maintenanceDialog(broker, isDrain, onClose) {
-  if (isDrain) {
-    return h(Dialog, {
-      title: `Drain broker ${broker}`,
-      body: p("Moves all leadership off this broker and keeps it off until you restore it. No records are copied."),
-      submit: "Drain",
-      confirm: String(broker),
-      onSubmit: (confirm) => post("brokers/drain", { broker, confirm }).then(onClose),
-      onClose,
-    });
-  }
-  return h(Dialog, {
-    title: `Restore broker ${broker}`,
-    body: p("Waits until this broker has caught up, then gives it back the leadership that it had before the drain."),
-    submit: "Restore",
-    onSubmit: () => post("brokers/restore", { broker }).then(onClose),
-    onClose,
-  });
+  const body = isDrain
+    ? "Moves all leadership off this broker and keeps it off until you restore it. No records are copied."
+    : "Waits until this broker has caught up, then gives it back the leadership that it had before the drain.";
+  const submit = isDrain ? "Drain" : "Restore";
+  /** @param {string} confirm */
+  const onSubmit = (confirm) => (isDrain ? post("brokers/drain", { broker, confirm }) : post("brokers/restore", { broker })).then(onClose);
+  return h(Dialog, { title: `${submit} broker ${broker}`, body: p(body), submit, confirm: isDrain ? String(broker) : undefined, onSubmit, onClose });
 }
