@@ -86,7 +86,7 @@ long_parts() {
     tools:{kafka,ours,cluster} \
     container:{all,docker} \
     strimzi:{pod,cluster,switch} \
-    browser:{all,scale} \
+    browser:{all,scale,dead-letters} \
     prometheus:all jmx:clients quotas:all \
     bench:{kafka,agreement} \
     memory:remote-index \
@@ -289,7 +289,7 @@ short_part() {
       need dpkg-deb dpkg-shlibdeps strip python3 git
       CORELOG_BIN=$BINARY tests/packages/builders && CORELOG_BIN=$BINARY tests/packages/glibc &&
         tests/packages/release && tests/packages/version;;
-    browser) browser_tests access-changes balancer brokers certificate coordinators nodes search sign-in;;
+    browser) browser_tests access-changes balancer brokers certificate coordinators nodes outage search sign-in;;
     cases | answers) need python3; compat "$1";;
     clients | smoke) need python3 node npm go java javac mvn; compat "$1";;
     consoles) need go java javac mvn; compat "$1";;
@@ -410,6 +410,7 @@ long_part() {
       classpath=$(tests/compat/peer/kafka classpath) && KAFKA_CLASSPATH=$classpath container "strimzi.test_$2";;
     browser:all) browser_tests;;
     browser:scale) browser tests/console/scale.js;;
+    browser:dead-letters) need java javac mvn; browser --test --test-reporter=spec tests/console/writers.js;;
     prometheus:*) need prometheus; compat dashboards;;
     jmx:clients) compat jmx;;
     services:minio) need minio tinyproxy curl; real_store minio "$(minio --version | awk 'NR == 1 { print $3 }')";;
