@@ -107,6 +107,59 @@ test("a quota is added, edited and deleted", async (tab, cluster) => {
   await tab.see("No quotas.");
 });
 
+test("a pasted name is trimmed, and Show lists only that user's ACLs", async (tab, cluster) => {
+  await cluster.tool("acls --add --allow-principal User:app --allow-principal User:app2 --operation Read --topic orders");
+  await openAsAdmin(tab, cluster, "access?tab=users&search=app");
+  await tab.click("button", "Add user");
+  await tab.field("Name").fill(" app\u00a0");
+  for (const label of ["Password", "Repeat password"]) await tab.field(label).fill("sesame");
+  await tab.field("Mechanism").selectOption("SCRAM-SHA-256");
+  await tab.see("No listener of node 1 offers SCRAM-SHA-256");
+  await tab.submit("Save");
+  await tab.seeRows("Users", ["User"], [["app"]]);
+  await tab.click("link", "Show");
+  await tab.seeRows("ACLs", ["Principal"], [["User:app"]]);
+  for (const [route, body] of Object.entries({
+    "users/set": { name: "app\t", password: "sesame", mechanism: "SCRAM-SHA-512" },
+    "quotas/set": { entity: [{ type: "client-id", name: "\u200bapp" }], values: { request_percentage: 50 } },
+    "acls/create": { ...ACL, principal: "User:app ", operations: ["READ"] },
+  })) {
+    assert.equal(await send(tab, route, body), "invalid", route);
+  }
+});
+
+test("a new quota shows the limits that it replaces", async (tab, cluster) => {
+  await cluster.tool("configs --alter --user app --add-config producer_byte_rate=1000000");
+  await cluster.tool("configs --alter --user-defaults --add-config consumer_byte_rate=900000000");
+  await openAsAdmin(tab, cluster, "access?tab=quotas&search=app");
+  await tab.click("button", "Add quota");
+  const seeOld = (text) => tab.page.getByRole("dialog").locator(".notice", { hasText: "has a quota already" }).getByText(text).waitFor();
+  await tab.field("Default for every user").check();
+  await seeOld("consumer_byte_rate 900 MB/s");
+  await tab.field("Default for every user").uncheck();
+  await tab.page.getByRole("textbox", { name: "User" }).fill("app ");
+  await seeOld("producer_byte_rate 1 MB/s");
+  await tab.field("producer_byte_rate").fill("3000000");
+  await tab.submit("Save");
+  await tab.seeRows("Quotas", ["Entity", "Limits"], [["userapp", "producer_byte_rate 3 MB/s"]]);
+});
+
+test("an ACL that can never match gets a warning", async (tab, cluster) => {
+  await openAsAdmin(tab, cluster, "access");
+  await tab.click("button", "Add ACL");
+  const warnings = tab.page.getByText("This ACL may never match");
+  for (const [label, wrong, right] of [
+    ["Principal", "user:app", "User:app"], ["Principal", "User:app*", "User:*"],
+    ["Host", "kafka-1", "10.0.0.1"], ["Host", "::1", "0:0:0:0:0:0:0:1"],
+    ["Resource name", "orders-*", "*"], ["Resource name", "a,b", "a.b"],
+  ]) {
+    await tab.field(label).fill(wrong);
+    await warnings.waitFor();
+    await tab.field(label).fill(right);
+    await warnings.waitFor({ state: "detached" });
+  }
+});
+
 test("a user who may only describe is offered no change, and each attempt is denied and logged", async (tab, cluster) => {
   await cluster.tool("acls --add --allow-principal User:dave --operation Describe --operation DescribeConfigs --cluster --topic orders");
   await cluster.tool("configs --alter --user dave --add-config SCRAM-SHA-512=[password=dave-secret]");
@@ -128,4 +181,22 @@ test("a user who may only describe is offered no change, and each attempt is den
   }
   for (const route of changeRoutes()) assert.equal(await send(tab, route, ["no object"]), "invalid", route);
   for (const route of changeRoutes()) await logged(cluster, "user=dave", `POST ${route}`, "result=invalid");
+});
+
+// It breaks the cluster, so it is the last.
+test("the brokers' own user is named before it is deleted, and the overview names the failed logins", async (tab, cluster) => {
+  tab.expectFailureOf("");
+  const warning = tab.page.getByText("Brokers sign in to each other as this user");
+  await openAsAdmin(tab, cluster, "access?tab=users");
+  await clickInRow(tab, "dave", "Delete");
+  await tab.see("Clients that use the current password");
+  assert.equal(await warning.count(), 0);
+  await tab.submit("Cancel");
+  await clickInRow(tab, "node", "Delete");
+  await warning.waitFor();
+  await confirm(tab, "node", "Delete");
+  await closed(tab);
+  await cluster.restartWith(3);
+  await tab.go("overview");
+  await tab.see("rejects logins of clients or brokers");
 });

@@ -34,9 +34,77 @@ test("a topic is emptied, unless it is compacted or internal", async (tab, clust
 
   await tab.go("topics/compacted");
   await tab.seeFigure("Partitions", "1");
-  await tab.click("button", "Empty");
-  await confirm(tab, "compacted", "Delete all records");
-  await tab.see("only if its cleanup.policy includes delete");
+  assert.deepEqual((await tab.offers()).buttons.filter((name) => ["Delete", "Empty"].includes(name)), ["Delete"]);
+  assert.equal(await send(tab, "topics/empty", { name: "compacted", confirm: "compacted" }), "invalid");
+});
+
+test("the lag and the retries of groups say which records are deleted", async (tab, cluster) => {
+  await cluster.createTopic("unread");
+  await cluster.produce("unread", [{ value: "a" }, { value: "b" }, { value: "c" }]);
+  await cluster.commit(["late"], "unread", 1);
+  await cluster.tool("configs --alter --group retrying --add-config share.auto.offset.reset=earliest");
+  await cluster.tool("console-share-consumer --topic unread --group retrying --max-messages 3 --release");
+  await tab.go("groups/retrying/deliveries");
+  await tab.seeRows("Delivery counts", ["State"], [["Retrying"]]);
+  assert.equal(await tab.call("topics/empty", { name: "unread", confirm: "unread" }), "ok");
+  await tab.seeRows("Delivery counts", ["State"], [["Deleted"]]);
+  await tab.go("groups?search=late");
+  await tab.seeRows("Groups", ["Lag"], [["22 deleted"]]);
+  await tab.click("link", "late");
+  await tab.see("Of its lag, 2 records are deleted");
+});
+
+test("a reset reads partitions with spaces or commas between them", async (tab, cluster) => {
+  await cluster.tool("topics --create --topic wide --partitions 13 --replication-factor 1");
+  await cluster.commit(["spaced"], "wide", 0);
+  tab.expectFailureOf("groups/reset/preview");
+  await tab.go("groups/spaced");
+  await tab.click("button", "Reset offsets");
+  await tab.field("Topic").selectOption("wide");
+  for (const [text, partitions] of [["1 2", ["1", "2"]], [" 12 ,3,", ["3", "12"]], ["1-2", []], [",", []]]) {
+    await tab.field("Partitions").fill(text);
+    await tab.submit("Preview");
+    if (partitions.length === 0) await tab.see("Partitions must be numbers");
+    await tab.seeRows("Preview", ["Partition"], partitions.map((index) => [index]));
+  }
+});
+
+test("a config that is saved unchanged does not become an override", async (tab, cluster) => {
+  await tab.go("topics/jobs/configs?search=segment.ms");
+  await clickInRow(tab, "segment.ms", "Edit");
+  await tab.page.getByRole("dialog").getByText("Default").waitFor();
+  await tab.submit("Save");
+  await closed(tab);
+  assert.doesNotMatch(await cluster.tool("configs --describe --topic jobs"), /segment\.ms/);
+});
+
+test("a search after a produce has the filters from before it", async (tab, cluster) => {
+  await cluster.createTopic("notes", 2);
+  await cluster.produce("notes", [{ partition: 0, value: "wanted" }]);
+  await tab.go("topics/notes?from=oldest");
+  await tab.click("button", "Produce record");
+  await tab.field("Value").fill("new");
+  await tab.field("Partition").fill("1");
+  await tab.submit("Produce");
+  await tab.seeRecords(["Value"], [["new"]]);
+  await tab.field("Anything contains").fill("want");
+  await tab.click("button", "Find");
+  await tab.seeRecords(["Value"], [["wanted"]]);
+});
+
+test("a live view follows a topic that is deleted and created again", async (tab, cluster) => {
+  const produce = (data) => tab.call("records/produce", { topic: "reborn", value: { encoding: "utf8", data } });
+  tab.expectFailureOf("topic?name=reborn", "records", "node/topics?topic=reborn");
+  await cluster.createTopic("reborn");
+  await cluster.produce("reborn", [{ value: "first" }, { value: "second" }]);
+  await tab.go("topics/reborn?from=live");
+  await tab.see("Waiting for new records");
+  await cluster.tool("topics --delete --topic reborn");
+  await cluster.createTopic("reborn");
+  await tab.see("deleted and created again");
+  await tab.see("Waiting for new records");
+  await eventually(async () => assert.equal(await produce("anew"), "ok"));
+  await tab.seeRecords(["Offset", "Value"], [["0", "anew"]]);
 });
 
 test("a replication factor is raised and lowered, within the brokers and min.insync.replicas", async (tab, cluster) => {

@@ -214,6 +214,13 @@ test("an open transaction is listed, and its records are marked", async (tab, cl
   await tab.click("button", "Find");
   await tab.seeRecords(["Value"], [["Opendebit"]]);
   await transaction.abort();
+  await eventually(async () => {
+    await tab.click("button", "Find");
+    await tab.settled();
+    const lines = String(await tab.downloaded("Export JSON")).trimEnd().split("\n");
+    assert.deepEqual(lines.map((line) => JSON.parse(line).transaction), ["abort_marker", "aborted"]);
+  });
+  assert.deepEqual(String(await tab.downloaded("Export CSV")).match(/\w+(?="\r\n)/g), ["transaction", "abort_marker", "aborted"]);
 });
 
 test("a corrupt batch shows in place, and a large record loads on request", async (tab, cluster) => {
@@ -256,9 +263,9 @@ test("markup, formulas and control characters stay text in the page and in CSV",
   const [download] = await Promise.all([tab.page.waitForEvent("download"), tab.click("button", "Export CSV")]);
   const lines = (await readFile(await download.path(), "utf8")).split("\r\n").map((line) => line.replace(/^("[^"]*",){3}/, ""));
   assert.deepEqual(lines.slice(2), [
-    `"'=1+1","utf8","'@SUM(A1);'-2,""x""","utf8","[]","false"`,
-    '"\\t+1","utf8","a\\u0000b\\u202ec\\r\\nd","utf8","[]","false"',
-    '"","null","/zwA","base64","[]","false"',
+    '"\\u003d1+1","utf8","\\u0040SUM(A1);\\u002d2,""x""","utf8","[]","false",""',
+    '"\\u0009\\u002b1","utf8","a\\u0000b\\u202ec\\u000d\\u000ad","utf8","[]","false",""',
+    '"","null","/zwA","base64","[]","false",""',
     "",
   ]);
 

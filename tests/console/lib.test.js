@@ -11,6 +11,7 @@ import { poll } from "../../tools/console/web/app/lib/poll.js";
 import { escaped } from "../../tools/console/web/app/lib/text.js";
 
 const indented = (text) => jsonTokens(text)?.map((token) => token.text).join("");
+const csvRow = (key) => recordsCsv([{ partition: 0, offset: "1", timestamp: 9e18, key, value: null, headers: [], headerCount: 0 }]).split("\r\n")[1];
 
 test("lines that would cover each other are moved apart in their order, and a pause breaks a line", () => {
   assert.deepEqual(separated([[0, 51, 9], [0, 50, null], [0, 90, 1]], 2), [[0, 52, 9], [2, 50, null], [4, 90, 1]]);
@@ -35,10 +36,22 @@ test("hidden characters are escaped, and other text is not", () => {
 });
 
 test("no CSV cell starts a formula", () => {
-  for (const [data, expected] of [["=A1", "'=A1"], [" +1", "' +1"], ["＝1", "'＝1"], ["a;@b", "a;'@b"], ['a;"=b', `a;'""=b`], ["a-b", "a-b"]]) {
-    const record = { partition: 0, offset: "1", timestamp: 9e18, key: { encoding: "utf8", data }, value: null, headers: [], headerCount: 0 };
-    assert.equal(recordsCsv([record]).split("\r\n")[1], `"0","1","9000000000000000000","${expected}","utf8","","null","[]","false"`);
+  for (const [data, expected] of [["=A1", "\\u003dA1"], [" +1", " \\u002b1"], ["＝1", "\\uff1d1"], ["a;@b", "a;\\u0040b"], ['a;"=b', 'a;""\\u003db'], ["a-b", "a-b"]]) {
+    assert.equal(csvRow({ encoding: "utf8", data }), `"0","1","9000000000000000000","${expected}","utf8","","null","[]","false",""`);
   }
+});
+
+test("every key is recovered from CSV by the manual's rule, and no part of its row starts a formula", () => {
+  const pieces = ["", "\\", "u", "000a", "n", "\n", "\r", "\t", " ", '"', "'", ";", ",", "=", "+", "-", "@", "＝", "\u202e", "😀"];
+  const extended = (texts) => texts.flatMap((text) => pieces.map((piece) => text + piece));
+  for (const data of new Set(extended(extended(extended(pieces))))) {
+    const row = csvRow({ encoding: "utf8", data });
+    const cell = [...row.matchAll(/"((?:[^"]|"")*)"(?:,|$)/g)][3][1].replaceAll('""', '"');
+    assert.equal(cell.replace(/\\u([0-9a-f]{4})/g, (_, hex) => String.fromCharCode(parseInt(hex, 16))), data);
+    assert.doesNotMatch(row, /[\r\n\t]/);
+    for (const part of cell.split(";")) assert.doesNotMatch(part, /^[\s"]*[=+\-@＝]/);
+  }
+  assert.match(csvRow({ encoding: "base64", data: "+w==" }), /,"\\u002bw==","base64",/);
 });
 
 test("figures keep their digits and pick their unit", () => {

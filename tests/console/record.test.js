@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after } from "node:test";
 import kafkajs from "kafkajs";
 import { eventually } from "./support/browser.js";
-import { logged } from "./support/changes.js";
+import { closed, confirm, logged } from "./support/changes.js";
 import { Registry, order } from "./support/registry.js";
 import { suite } from "./support/suite.js";
 
@@ -19,7 +19,7 @@ after(() => registry.stop());
 
 const test = suite({ overrides: [registry.setting, ...INTERNAL_TOPICS, ...HEARTBEATS] }, async (cluster) => {
   await Promise.all([
-    ...["orders", "odd", "times", "large", "nulls", "mixed", "many", "doubt"].map((topic) => cluster.createTopic(topic)),
+    ...["orders", "odd", "times", "large", "nulls", "mixed", "many", "doubt", "interrupted", "resumed"].map((topic) => cluster.createTopic(topic)),
     ...["copies", "jobs"].map((topic) => cluster.createTopic(topic, 3)),
     cluster.createTopic("small", 1, "--config", "max.message.bytes=1000"),
     ...["dlq.bare", "dlq.copied"].map((topic) => cluster.createTopic(topic, 1, "--config", "errors.deadletterqueue.group.enable=true")),
@@ -120,7 +120,7 @@ test("decoded names, values and 64-bit numbers stay exact text, and a failure le
   assert.match(await valueText(tab), /": 9223372036854775807\n}$/);
   assert.equal(await tab.page.locator("main img").count(), 0);
   assert.deepEqual(await tab.downloaded("Download value"), value);
-  assert.ok((await tab.downloaded("Export CSV")).includes(`"${json.replaceAll('"', '""').replace(";=", ";'=")}","avro","${id}",""`));
+  assert.ok((await tab.downloaded("Export CSV")).includes(`"${json.replaceAll('"', '""').replace(";=", ";\\u003d")}","avro","${id}",""`));
   const lines = String(await tab.downloaded("Export JSON")).trimEnd().split("\n");
   assert.ok(lines[0].includes(`"decoded":${json}`));
   assert.deepEqual(lines.map((line) => JSON.parse(line).value.schemaId), [id, id, 999]);
@@ -197,12 +197,11 @@ test("dead letters of Connect, Streams and Spring go to their partition, and onl
   assert.deepEqual(moved, Object.keys(added).map((value) => [value, "own"]));
 });
 
-test("a move of all matches stops at a failure or a lost response, and continues without duplicates", async (tab, cluster) => {
+test("a move sends all matches oldest first, stops at a failure or a lost response, and repeats those in doubt only on request", async (tab, cluster) => {
   const values = Array.from({ length: 130 }, (_, at) => (at === 3 ? "x".repeat(2000) : String(at)));
   await cluster.produce("many", values.map((value) => ({ value, headers: { "__connect.errors.topic": "small", "__connect.errors.partition": "9" } })));
   await tab.go("topics/many");
   await tab.click("button", "Move dead letters back");
-  await tab.field("Dead letters").selectOption("all");
   await tab.see("Produces 130 records");
   await confirmMove(tab, "small", "1 dead letter left out");
   await tab.see("Moved 3 records");
@@ -211,7 +210,46 @@ test("a move of all matches stops at a failure or a lost response, and continues
   await tab.page.route("**/records/move-back", (route) => route.abort(), { times: 1 });
   await confirmMove(tab, "small", "offset 4 and 99 more: The request for 100 letters got no response");
   await confirmMove(tab, "small", "Moved 29 records");
-  assert.deepEqual((await stored(cluster, "small")).map(({ value }) => value.data), [...values.slice(0, 3), ...values.slice(104)]);
+  const moved = async () => (await stored(cluster, "small")).map(({ value }) => value.data);
+  assert.deepEqual(await moved(), [...values.slice(0, 3), ...values.slice(104)]);
+
+  await tab.submit("Close");
+  await tab.click("button", "Move dead letters back");
+  await tab.see("100 dead letters in doubt");
+  await confirmMove(tab, "small", "1 dead letter left out");
+  await tab.field(/Send those in doubt again/).check();
+  await confirmMove(tab, "small", "Moved 100 records");
+  assert.deepEqual((await moved()).slice(29), values.slice(4, 104));
+});
+
+test("a move that Back or Escape interrupts says how many letters it has moved", async (tab, cluster) => {
+  const letter = (_, at) => ({ value: String(at), headers: { "__connect.errors.topic": "resumed" } });
+  await cluster.produce("interrupted", Array.from({ length: 250 }, letter));
+  const escape = async () => {
+    // The first one is ignored while a change is in flight.
+    await tab.page.keyboard.press("Escape");
+    await tab.page.keyboard.press("Escape");
+  };
+  await tab.go("topics");
+  await tab.click("link", "interrupted");
+  let total = 0;
+  for (const interrupt of [escape, () => tab.page.goBack()]) {
+    let hold;
+    const held = new Promise((resolve) => (hold = resolve));
+    await tab.page.route("**/records/move-back", hold, { times: 1 });
+    await tab.click("button", "Move dead letters back");
+    await confirm(tab, "resumed", "Move back");
+    const route = await held;
+    await interrupt();
+    await closed(tab);
+    await route.continue();
+    // A request has a time limit, so it may move fewer letters than it names.
+    const [moved, of, doubtful, left] = (await tab.page.getByText(/^Moved .* not moved/).textContent()).match(/\d+/g).map(Number);
+    assert.deepEqual([of, doubtful, left], [250 - total, 0, of - moved]);
+    total += moved;
+    assert.deepEqual((await stored(cluster, "resumed")).map(({ value }) => Number(value.data)), [...Array(total).keys()]);
+    await tab.click("button", "Dismiss");
+  }
 });
 
 test("a move warns of letters that its filter cannot decode, and does not repeat one that may be written", async (tab, cluster) => {
@@ -220,9 +258,8 @@ test("a move warns of letters that its filter cannot decode, and does not repeat
   await tab.go("topics/doubt?from=oldest&field=n%3D1.0");
   await tab.see("50 shown");
   await tab.click("button", "Move dead letters back");
-  await tab.field("Dead letters").selectOption("all");
   await tab.see(/matches may be missing.*no schema 999/);
-  const json = { moved: [], failure: { code: "unavailable", message: "The record may have been written." }, inDoubt: true };
+  const json = { moved: [], failure: { code: "in_doubt", message: "The record may have been written." }, inDoubt: true };
   await tab.page.route("**/records/move-back", (route) => route.fulfill({ json }), { times: 1 });
   await confirmMove(tab, "jobs", "may have been written");
   await tab.field("Dead letters").selectOption("shown");

@@ -64,8 +64,8 @@ test("the clients page has a client of another node with its quota", async (tab)
   await tab.go("clients?sort=quota&search=onerror");
   await eventually(async () => {
     await send();
-    const rows = await tab.rows("Clients", ["Node", "Client", "Quota"]);
-    assert.ok(rows.some(([node, name, quota]) => node === "2" && name.startsWith(SHOWN_ID) && quota.endsWith("producer_byte_rate")), String(rows));
+    const rows = await tab.rows("Clients", ["Nodes", "Client", "Quota"]);
+    assert.ok(rows.some(([node, name, quota]) => node.includes("2") && name.startsWith(SHOWN_ID) && quota.endsWith("producer_byte_rate")), String(rows));
   });
 });
 

@@ -1,13 +1,15 @@
 // A three-node cluster on free loopback ports, started as a user starts it.
 
+import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { appendFileSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import kafkajs from "kafkajs";
+import { eventually } from "./browser.js";
 
 export const ROOT = resolve(import.meta.dirname, "../../..");
 export const BINARY = resolve(process.env.CORELOG_BIN ?? join(ROOT, "target/debug/corelog"));
@@ -128,7 +130,22 @@ export class Cluster {
   }
 
   restart(node) {
-    this.#spawn(["start", join(this.dir, `node-${node}/server.properties`)], "ignore");
+    this.#pids[node - 1] = this.#spawn(["start", join(this.dir, `node-${node}/server.properties`)], "ignore").pid;
+  }
+
+  /** Kills a node, and starts it with these settings in place of the overrides. */
+  async restartWith(node, ...settings) {
+    const pid = this.#pids[node - 1];
+    this.kill(node);
+    await eventually(() => assert.throws(() => process.kill(pid, 0)));
+    appendFileSync(join(this.dir, `node-${node}/server.properties`), `\n${settings.join("\n")}\n`);
+    this.restart(node);
+  }
+
+  /** Waits until a node serves clients. */
+  async ready(node) {
+    const url = new URL("/ready", this.url(node).replace("https", "http"));
+    await eventually(async () => assert.ok((await fetch(url)).ok));
   }
 
   #spawn(words, output) {

@@ -1,6 +1,6 @@
 //! A drain across a restart, and the problems that the console reports for hung, dead or corrupt brokers.
 
-use super::api::{Api, fields, table};
+use super::api::{Api, code, fields, table};
 use client::FetchOptions;
 use it::cluster::{BOTH, BROKER, Cluster, Voters, eventually};
 use it::node::free_ports;
@@ -56,6 +56,9 @@ fn the_console_restores_its_own_drained_broker_after_a_restart_and_reports_a_los
     let overview =
         api.until("overview", &[], |it| problems(it) == ["quorum_no_leader", "broker_unreachable"]);
     assert_eq!(fields(&overview, "quorum partitionCount"), "null 6");
+    assert_eq!(fields(&overview, "offline/count underReplicated/count underMinIsr/count"), "null null null");
+    api.until_rows("topics", &[], "rows", "offline underReplicated", &["null null"]);
+    assert_eq!(code(api.post("topics/create", json!({"name": "late"}))), "in_doubt");
     api.until_fields("reassignments", &[], "total warnings/0/kind", "0 unavailable");
 }
 

@@ -1,6 +1,6 @@
 //! The console's record browser, including transactional records.
 
-use super::api::{Api, fields, table};
+use super::api::{Api, code, fields, table};
 use super::{HOSTILE, connect, create, produce, start};
 use client::{Connection, ProduceOptions};
 use it::cluster::{BOTH, eventually};
@@ -154,6 +154,43 @@ fn without_a_registry_records_are_decoded_as_far_as_their_bytes_allow() {
 }
 
 #[test]
+fn a_search_finds_text_that_json_escapes() {
+    let (node, api) = start(&[]);
+    create(&node, "t", 1);
+    let mut connection = connect(&node);
+    for (time, json) in (0..).zip([r#"{"c": "Zürich"}"#, r#"{"c": "Z\u00fcrich"}"#, r#"{"c": "Malm\u00f6"}"#])
+    {
+        let (mut batch, bytes) = (BatchBuilder::new(Offset(0)), Some(json.as_bytes()));
+        batch.append(Timestamp(time), bytes, bytes, [Header { key: b"h", value: bytes }]);
+        connection.produce("t", 0, &batch.finish(), &Default::default()).unwrap();
+    }
+    for filter in [("text", "Zürich"), ("key", "ür"), ("header", "h=Zü"), ("field", "c=Zürich")] {
+        assert_eq!(times(&api, &[filter]), [0, 1], "{filter:?}");
+    }
+    assert_eq!(times(&api, &[("text", "MALMÖ"), ("ignoreCase", "true")]), [2]);
+}
+
+#[test]
+fn a_cursor_does_not_apply_its_offsets_to_a_new_topic_of_the_same_name() {
+    let (node, api) = start(&[]);
+    create(&node, "t", 2);
+    produce(&mut connect(&node), "t", 0, 0..5);
+    let [live, oldest] = ["live", "oldest"].map(|from| {
+        let query = [("topic", "t"), ("from", from), ("limit", "2")];
+        fields(&api.until("records", &query, |it| it["warnings"] == json!([])), "cursor")
+    });
+    api.post("topics/delete", json!({"name": "t", "confirm": "t"})).unwrap();
+    create(&node, "t", 1);
+    produce(&mut connect(&node), "t", 0, [7]);
+    let query = [("topic", "t"), ("from", "live"), ("cursor", &live)];
+    api.until_fields("records", &query, "isRecreated entries/0/value/data", "true 7");
+    assert_eq!(
+        code(api.get("records", &[("topic", "t"), ("from", "oldest"), ("cursor", &oldest)])),
+        "conflict"
+    );
+}
+
+#[test]
 fn a_corrupt_range_is_an_error_between_the_records_around_it() {
     let (mut node, _) = start(&[]);
     create(&node, "t", 1);
@@ -183,7 +220,8 @@ fn a_corrupt_range_is_an_error_between_the_records_around_it() {
 #[test]
 fn records_in_remote_storage_are_read_in_both_directions() {
     let admin = format!("127.0.0.1:{}", free_ports::<1>()[0]);
-    let mut tiered = Tiered::format("console-api", &[BOTH], &[("corelog.admin.listener", &admin)]);
+    let settings = [("corelog.admin.listener", &*admin), ("corelog.console.enable", "true")];
+    let mut tiered = Tiered::format("console-api", &[BOTH], &settings);
     tiered.cluster.start([1]);
     tiered.create_topic();
     tiered.write_and_tier();

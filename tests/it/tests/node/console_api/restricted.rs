@@ -107,7 +107,9 @@ fn the_messages_of_a_drain_name_only_topics_that_the_viewer_may_describe() {
     let (node, api) = start_secured();
     ["open", "secret"].iter().for_each(|name| create(&node, name, 1));
     node.tool("acls --add --allow-principal User:bob --operation Describe --topic open");
-    node.tool("acls --add --allow-principal User:bob --operation Alter --cluster");
+    node.tool(
+        "acls --add --allow-principal User:bob --operation Describe --operation DescribeConfigs --cluster",
+    );
     let (admin, bob) = (api.sign_in("admin", "a"), api.sign_in("bob", "b"));
     admin.post("brokers/drain", json!({"broker": 1, "confirm": "1"})).unwrap();
     let all = admin.until_fields("maintenance", &[], "brokers/0/state", "drain_failed");

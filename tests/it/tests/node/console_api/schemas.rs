@@ -218,3 +218,12 @@ fn text_is_encoded_with_the_topics_schema_or_rejected() {
     let listed = api.get("records/schemas", &[("topic", "events")]).unwrap();
     assert_eq!(table(&listed["value"]["schemas"], "id format type"), ["1 avro Order", "2 avro Refund"]);
 }
+
+#[test]
+fn one_binary_record_that_starts_with_zeros_gives_a_topic_of_text_no_schema() {
+    let (node, api, _) = with_registry(Vec::new());
+    for (node, api) in [(node, api), start(&[])] {
+        fill(&node, "t", None, &[b"first", &framed(9, b"\xff\xfe"), b"second", &[0; 12]], &[]);
+        assert_eq!(produce(&api, "t", &Value::Null, &text("third"), "value/data").unwrap(), "third");
+    }
+}
