@@ -40,7 +40,7 @@ BINARY=$(realpath -sm "${TESTED_BINARY:-target/release/corelog}")
 KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
 # The prefixes of the simulator's variables, such as ROUGH_SEEDS.
 WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH ROT REPAIR FULL CALM TWICE SHARE TIERED POWER DAYS BALANCE
-  FAILOVER HUNG STUCK MODES REPLACED REMOVED CUT SLICED"
+  FAILOVER HUNG STUCK MODES REPLACED REMOVED CUT SLICED CHANGES"
 
 has() { [[ " ${1//$'\n'/ } " == *" $2 "* ]]; }
 
@@ -334,6 +334,7 @@ long_part() {
       count ROUGH_SEEDS 500 1000; count CALM_SEEDS 40 100; count TWICE_SEEDS 40 200
       count ROT_SEEDS 100 100; count REPAIR_SEEDS 500 1000; count HUNG_SEEDS 100 100; count STUCK_SEEDS 5 5
       count CUT_SEEDS 12 30; count SLICED_SEEDS 40 100; count REPLACED_SEEDS 100 500; count REMOVED_SEEDS 100 300
+      count CHANGES_SEEDS 200 1000
       lives --test cluster -- --skip={failover,on_off,share,tiered,full_days,balancing,bugs}::;;
     sim:failover) count FAILOVER_SEEDS 12 12; lives --test cluster failover::;;
     sim:on-off) count MODES_SEEDS 160 800; lives --test cluster on_off::;;

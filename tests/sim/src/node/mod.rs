@@ -155,6 +155,8 @@ pub struct Seen {
     pub links_count: u64,
     /// The number of byte ranges that were served from the in-memory log tail.
     pub tail_ranges_count: u64,
+    /// The watchdog has found a shard stuck in this run.
+    pub has_had_stuck_shard: bool,
 }
 
 impl Core {
@@ -632,6 +634,7 @@ impl RunningNode {
             Effect::DemoteAddress(_) => {}
             Effect::ShareUsage { conn, usage } => net.share_usage(conn_of(net, conn), usage),
             Effect::ShardStuck { shard, is_stuck, handover, .. } => {
+                self.seen.has_had_stuck_shard |= is_stuck;
                 let stuck = &mut self.cores[usize::from(shard.0)];
                 (stuck.is_stuck, stuck.is_rejecting) = (is_stuck, handover.is_some());
                 if let Some(handover) = handover {

@@ -35,6 +35,14 @@ enum Dirs {
 }
 
 impl Hang {
+    pub fn random(rng: &mut Rng) -> Self {
+        Self {
+            dirs: pick(rng, &[Dirs::First, Dirs::Data, Dirs::Metadata, Dirs::All]),
+            is_of_syncs_only: rng.one_in(4),
+            latency_ms: pick(rng, &[200, 2_000, u64::MAX, u64::MAX]),
+        }
+    }
+
     pub fn of(self, shape: &Shape, until: u64) -> DiskDelay {
         let dirs = match self.dirs {
             Dirs::First => shape.log_dirs()[..1].to_vec(),
@@ -321,11 +329,7 @@ fn seeded_clusters_with_hung_disks_among_other_faults_keep_their_invariants() {
             .iter()
             .any(|it| matches!(it.kind, FaultKind::Duplicate | FaultKind::NewAddress { .. }));
         for fault in plan.faults.iter_mut().step_by(2).filter(|_| !is_scripted) {
-            let hang = FaultKind::HungDisk(Hang {
-                dirs: pick(rng, &[Dirs::First, Dirs::Data, Dirs::Metadata, Dirs::All]),
-                is_of_syncs_only: rng.one_in(4),
-                latency_ms: pick(rng, &[200, 2_000, u64::MAX, u64::MAX]),
-            });
+            let hang = FaultKind::HungDisk(Hang::random(rng));
             let freeze = FaultKind::Freeze(Some(rng.below(3) as u16));
             (fault.kind, fault.for_ms) = (pick(rng, &[hang, hang, freeze]), rng.below(14_000));
         }

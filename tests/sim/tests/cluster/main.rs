@@ -21,6 +21,7 @@ mod hung_disks;
 mod on_off;
 mod openings;
 mod outages;
+mod own_changes;
 mod plan;
 mod removed;
 mod replaced;

@@ -5,6 +5,7 @@
 //! responses, and uses the audit only to verify them.
 
 mod admin;
+mod changes;
 mod defaults;
 mod member;
 pub mod patient;
@@ -43,7 +44,8 @@ use crate::share::ShareHistory;
 pub const KEPT: &str = TOPICS[0].0;
 /// The topic whose records are deleted.
 pub const TRIMMED: &str = TOPICS[1].0;
-/// The topic without guarantees: it has `acks=1` and unclean elections, and is deleted and recreated.
+/// The topic without guarantees: it has `acks=1` and unclean elections, and is deleted and recreated. The
+/// audit keeps no ledger of any topic with this prefix.
 pub const LOOSE: &str = "loose";
 /// The share group's dead-letter topic.
 pub const DEAD_LETTERS: &str = "dlq.t";
