@@ -13,11 +13,12 @@ use metadata::image::Image;
 
 use crate::messages::mesh::MetadataUpdate;
 
-/// The last update and its number, counted from 1.
-pub type Newest = Arc<ArcSwapOption<(u64, Arc<MetadataUpdate>)>>;
+/// An update and its number, counted from 1.
+type Numbered = (u64, Arc<MetadataUpdate>);
+pub type Newest = Arc<ArcSwapOption<Numbered>>;
 
 /// One shard's view of [`Newest`], and the number of the update that it took last.
-pub struct Subscription(Cache<Newest, Option<Arc<(u64, Arc<MetadataUpdate>)>>>, u64);
+pub struct Subscription(Cache<Newest, Option<Arc<Numbered>>>, u64);
 
 impl Subscription {
     #[must_use]
