@@ -56,7 +56,7 @@ impl Tree {
 
     fn add_table(&mut self, path: &str, summary: &str, options: &[Opt]) {
         let choices = self.add(path, summary);
-        for option in options.iter().filter(|option| !option.is_hidden) {
+        for option in options {
             for name in option.names {
                 let flag = format!("{}{name}", if name.len() == 1 { "-" } else { "--" });
                 choices.add_option(&flag, option.help, option.argument != Argument::None);

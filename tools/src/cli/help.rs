@@ -30,7 +30,7 @@ pub fn text(tool: &Tool) -> String {
     out += &option_rows("Options", tool.options);
     for command in commands(tool) {
         let _ = write!(out, "\n{}: {}\n", command.name, command.help);
-        out.extend(visible(command.options).map(|opt| row(&title(opt), &description(opt))));
+        out.extend(command.options.iter().map(|opt| row(&title(opt), &description(opt))));
     }
     out += "\nExamples:\n";
     out.extend(tool.examples.iter().map(|args| format!("  corelog {} {args}\n", tool.name)));
@@ -79,13 +79,9 @@ fn commands(tool: &Tool) -> &'static [Command] {
     }
 }
 
-fn visible(options: &[Opt]) -> impl Iterator<Item = &Opt> {
-    options.iter().filter(|opt| !opt.is_hidden)
-}
-
 fn synopsis(tool: &Tool, command: Option<&Command>) -> String {
     let words = |options: &[Opt]| {
-        let required = visible(options).filter(|opt| opt.is_required || opt.help.starts_with(REQUIRED));
+        let required = options.iter().filter(|opt| opt.is_required || opt.help.starts_with(REQUIRED));
         let required: String =
             required.map(|opt| format!(" {}{}", opt.flags()[0], placeholder(opt))).collect();
         if options.is_empty() { required } else { required + " [OPTIONS]" }
@@ -123,7 +119,7 @@ fn description(opt: &Opt) -> String {
 }
 
 fn option_rows(heading: &str, options: &[Opt]) -> String {
-    let rows: String = visible(options).map(|opt| row(&title(opt), &description(opt))).collect();
+    let rows: String = options.iter().map(|opt| row(&title(opt), &description(opt))).collect();
     if rows.is_empty() { rows } else { format!("\n{heading}:\n{rows}") }
 }
 
@@ -137,8 +133,7 @@ fn option_table(options: &[Opt]) -> String {
         };
         text.lines().map(line).collect::<Vec<_>>().join(" ")
     };
-    let rows: String =
-        visible(options).map(|opt| format!("| `{}` | {} |\n", title(opt), cell(opt))).collect();
+    let rows: String = options.iter().map(|opt| format!("| `{}` | {} |\n", title(opt), cell(opt))).collect();
     if rows.is_empty() { rows } else { format!("\n| Option | Description |\n|---|---|\n{rows}") }
 }
 

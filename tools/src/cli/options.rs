@@ -48,8 +48,6 @@ pub struct Opt {
     pub is_required: bool,
     /// The option may be repeated. `Options::values` returns all values.
     pub is_repeated: bool,
-    /// The option is accepted, but not listed in the usage.
-    pub is_hidden: bool,
     /// Options with the same letter are mutually exclusive. Nested only.
     pub group: Option<char>,
     /// The option is accepted only together with one of these. Flat only.
@@ -76,7 +74,6 @@ impl Opt {
             default: None,
             is_required: false,
             is_repeated: false,
-            is_hidden: false,
             group: None,
             only_with: &[],
         }
@@ -134,11 +131,6 @@ impl Opt {
     #[must_use]
     pub const fn repeated(self) -> Self {
         Self { is_repeated: true, ..self }
-    }
-
-    #[must_use]
-    pub const fn hidden(self) -> Self {
-        Self { is_hidden: true, ..self }
     }
 
     #[must_use]

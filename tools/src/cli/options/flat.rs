@@ -118,7 +118,7 @@ fn is_number(kind: &str, text: &str) -> bool {
 /// The table of options, in two columns of 80 characters together.
 pub(super) fn usage(tool: &Tool) -> String {
     const WIDTH: usize = 78;
-    let mut opts: Vec<&Opt> = tool.options.iter().chain(&COMMON).filter(|opt| !opt.is_hidden).collect();
+    let mut opts: Vec<&Opt> = tool.options.iter().chain(&COMMON).collect();
     opts.sort_by_key(|opt| opt.names[0]);
     let is_any_required = opts.iter().any(|opt| opt.is_required);
     let head = if is_any_required { "Option (* = required)" } else { "Option" };

@@ -251,7 +251,7 @@ impl Parser {
 
     /// The items of the usage line: single options, then mutually exclusive groups.
     fn syntaxes(self, is_upper: bool) -> Vec<String> {
-        let shown = |opt: &&Opt| !opt.is_hidden && opt.group.is_none() && (!is_upper || opt.is_required);
+        let shown = |opt: &&Opt| opt.group.is_none() && (!is_upper || opt.is_required);
         let mut out: Vec<String> = self
             .options()
             .filter(shown)
@@ -262,7 +262,7 @@ impl Parser {
             if is_upper && !is_required {
                 continue;
             }
-            let members = self.options().filter(|opt| opt.group == Some(group) && !opt.is_hidden);
+            let members = self.options().filter(|opt| opt.group == Some(group));
             let members: Vec<String> = members.map(|opt| self.syntax(opt)).collect();
             let (open, close) = if is_required { ("(", ")") } else { ("[", "]") };
             for (index, member) in members.iter().enumerate() {
