@@ -603,11 +603,8 @@ mod tests {
     fn rows_keep_their_machine_when_others_are_retaken_on_another() {
         let machine = |cpu: &str| json!({ "cpu": cpu, "cpus": 2, "memory_mib": 1024 });
         let series = json!({ "corelog.p99_ms": [1.0], "kafka.p99_ms": [8.0] });
-        let rows = json!({ "steady": { "series": series, "notes": [] } });
-        let file = std::env::temp_dir().join(format!("headline-machines-{}.json", std::process::id()));
-        Results(json!({ "environment": machine("Old"), "rows": rows })).write(&file).unwrap();
-        let mut results = Results::read(&file).unwrap();
-        fs::remove_file(file).unwrap();
+        let rows = json!({ "steady": { "series": series, "notes": [], "environment": machine("Old") } });
+        let mut results = Results(json!({ "rows": rows }));
         results.0["environment"] = machine("New(R)");
         for row in [Row::Cold, Row::Xfs] {
             results.reset(row);

@@ -42,22 +42,11 @@ impl Results {
             let value: Value = serde_json::from_slice(&fs::read(file)?)?;
             let is_row = |row: &Value| row["series"].is_object() && row["notes"].is_array();
             match value["rows"].as_object().is_some_and(|rows| rows.values().all(is_row)) {
-                true => Ok(Self(value).with_row_environments()),
+                true => Ok(Self(value)),
                 false => Err(io::Error::other("not a headline result")),
             }
         };
         read().map_err(|error: io::Error| io::Error::other(format!("{}: {error}", file.display())))
-    }
-
-    /// Older files describe one machine for all rows. A run that retakes some rows replaces that description.
-    fn with_row_environments(mut self) -> Self {
-        let environment = self.0["environment"].clone();
-        for row in self.0["rows"].as_object_mut().into_iter().flat_map(|rows| rows.values_mut()) {
-            if row["environment"].is_null() {
-                row["environment"] = environment.clone();
-            }
-        }
-        self
     }
 
     /// Like [`Self::read`], but a missing file is an empty result.
@@ -138,10 +127,9 @@ impl Results {
         self.note(row, &line.chars().take(200).collect::<String>());
     }
 
-    /// The length of a row's rounds. A row that does not record it had the defaults of 0.5.0.
+    /// The length of a row's rounds.
     pub(super) fn seconds(&self, row: Row) -> Option<f64> {
-        let rounds = self.values(row, "corelog.p50_ms").len().max(1);
-        self.row(row)["seconds"].as_f64().or_else(|| row.seconds(1.25, 2.5, rounds))
+        self.row(row)["seconds"].as_f64()
     }
 
     pub(super) fn notes(&self, row: Row) -> impl Iterator<Item = &str> {

@@ -1,9 +1,10 @@
 //! Collects the causes that Corelog's nodes give their slow requests, for each phase of a round.
 //!
 //! A request counts in the phase in which it ends. A node that does not respond is read at the end of the
-//! next phase. Kafka and older releases have no causes.
+//! next phase. Kafka has no causes.
 
 use std::collections::BTreeMap;
+use std::io;
 
 use serde_json::{Value, json};
 
@@ -30,18 +31,16 @@ const COUNTER: &str = "corelog_slow_requests_total{";
 
 impl Causes {
     /// Lowers the threshold of a slow request.
-    pub fn begin(cluster: &Cluster) -> Self {
-        let node = cluster.running().find(|node| node.server() == Server::Corelog);
-        if let Some(mut connection) = node.and_then(|node| connect(node.at).ok()) {
-            // An older release may reject the key.
-            let _ = workload::set_config(
-                &mut connection,
+    pub fn begin(cluster: &Cluster) -> io::Result<Self> {
+        if let Some(node) = cluster.running().find(|node| node.server() == Server::Corelog) {
+            workload::set_config(
+                &mut connect(node.at)?,
                 (BROKER, ""),
                 "corelog.slow.request.ms",
                 SLOW_REQUEST_MS,
-            );
+            )?;
         }
-        Self::default()
+        Ok(Self::default())
     }
 
     pub fn read(&mut self, node: &RunningServer) {

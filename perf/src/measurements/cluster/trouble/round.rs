@@ -55,7 +55,7 @@ impl Round<'_> {
         let mut steady = Placed::steady(self.cluster, follower)?;
         let pid = self.cluster.node(victim)?.pid;
         let needs_quiet = large.is_some() || event == Event::Stutter;
-        let (mut causes, probe) = (Causes::begin(self.cluster), PauseProbe::start_on_both());
+        let (mut causes, probe) = (Causes::begin(self.cluster)?, PauseProbe::start_on_both());
         let [quiet, during, recovery] = PHASES.map(Some);
         self.producer.begin(self.cluster, &steady.topic)?;
         let is_overloaded = !self.catch_up(LEAD_SECONDS, FAULT_SECONDS_MAX)?;
