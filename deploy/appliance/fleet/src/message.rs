@@ -34,10 +34,8 @@ pub enum Command {
     PreviousLogs,
     /// Validates the config file in the body.
     Check,
-    /// Reboots to try the config file in the body.
+    /// Tries the config file in the body. It reboots unless a restart of the broker is enough.
     Apply,
-    /// Like `Apply`, but restarts only the broker if that is enough. Release 0.2.0 takes it for `Apply`.
-    ApplyInPlace,
     /// Keeps the config file that is on trial. The body is its id.
     Confirm,
     /// Reboots to try the update in the body.
@@ -95,7 +93,7 @@ pub struct Status {
     /// An update or a config would be rolled back by a reboot.
     pub is_on_trial: bool,
     pub is_broker_ready: bool,
-    /// [`READY`] or another of those values. Empty from 0.2.0, whose broker stays "ready" while it runs.
+    /// [`READY`] or another of those values.
     pub broker: String,
     /// Whether the broker is in contact with the quorum's leader. `None` if that is unknown.
     pub has_quorum_leader: Option<bool>,
@@ -112,7 +110,7 @@ pub struct Status {
 impl Command {
     /// Whether it may reboot the node.
     pub fn reboots(self) -> bool {
-        matches!(self, Command::Apply | Command::ApplyInPlace | Command::Update { .. } | Command::Reboot)
+        matches!(self, Command::Apply | Command::Update { .. } | Command::Reboot)
             || matches!(self, Command::Switch { trial: Trial::Alone | Trial::Shared, .. })
     }
 }
@@ -120,9 +118,7 @@ impl Command {
 impl Request {
     pub fn new(command: Command, body_size: u64) -> io::Result<Request> {
         let (size_max, error) = match command {
-            Command::Check | Command::Apply | Command::ApplyInPlace => {
-                (CONFIG_SIZE_MAX, "the config file is larger than 1 MiB")
-            }
+            Command::Check | Command::Apply => (CONFIG_SIZE_MAX, "the config file is larger than 1 MiB"),
             Command::Update { .. } | Command::Stage { .. } => {
                 (update::SIZE_MAX, "the update is larger than a slot of 128 MiB")
             }
@@ -145,7 +141,6 @@ impl Request {
             1 => Command::Status,
             2 => Command::Logs { since: argument },
             3 => Command::Check,
-            4 if argument == 1 => Command::ApplyInPlace,
             4 => Command::Apply,
             5 => Command::Confirm,
             6 => Command::Update { allows_downgrade: argument == 1 },
@@ -166,8 +161,7 @@ impl Request {
             Command::Status => (1, 0),
             Command::Logs { since } => (2, since),
             Command::Check => (3, 0),
-            Command::Apply => (4, 0),
-            Command::ApplyInPlace => (4, 1),
+            Command::Apply => (4, 1),
             Command::Confirm => (5, 0),
             Command::Update { allows_downgrade } => (6, allows_downgrade.into()),
             Command::Reboot => (7, 0),
@@ -252,7 +246,7 @@ impl Status {
             cluster_id: text(&all["cluster_id"])?,
             is_on_trial: all["on_trial"].as_bool()?,
             is_broker_ready: all["broker_ready"].as_bool()?,
-            broker: text(&all["broker_state"]).unwrap_or_default(),
+            broker: text(&all["broker_state"])?,
             has_quorum_leader: all["quorum_leader"].as_bool(),
             error: text(&all["error"])?,
             problems: list(&all["problems"]).unwrap_or_default(),

@@ -54,7 +54,7 @@ pub(crate) enum Progress {
 }
 
 /// The id of the release to which each node is to return. That is its running one if it has returned already,
-/// or if another node returns to it: an update may have stopped halfway, and 0.2.0 does not record a return.
+/// or if another node returns to it: an update may have stopped halfway.
 pub fn previous_releases(client: &Client, nodes: &[&str]) -> Result<Vec<String>, String> {
     fn target(status: &Status) -> Option<&String> {
         let id = if status.is_rolled_back { &status.update_id } else { &status.previous_id };
@@ -64,7 +64,7 @@ pub fn previous_releases(client: &Client, nodes: &[&str]) -> Result<Vec<String>,
     let statuses = nodes.iter().map(|node| client.status(node).map_err(|cause| fail(node, &cause)));
     let statuses: Vec<Status> = statuses.collect::<Result<_, _>>()?;
     let choose = |(node, status): (&&str, &Status)| {
-        let Status { version, update_id, .. } = status;
+        let update_id = &status.update_id;
         match (statuses.iter().find(|other| target(other) == Some(update_id)), target(status)) {
             (Some(other), Some(id)) if *id == other.update_id && id != update_id => Err(fail(
                 node,
@@ -72,9 +72,6 @@ pub fn previous_releases(client: &Client, nodes: &[&str]) -> Result<Vec<String>,
             )),
             (Some(_), _) => Ok(update_id.clone()),
             (None, Some(id)) => Ok(id.clone()),
-            (None, None) if status.broker.is_empty() => {
-                Err(fail(node, &format!("{version} cannot roll back; use `update --allow-downgrade`")))
-            }
             (None, None) => Err(fail(node, "its other slot has no previous release")),
         }
     };
@@ -132,7 +129,7 @@ impl Rollout<'_> {
                 (self.client.call(node, command, id.as_bytes())?, node)
             }
             Change::Apply { ref text, new_address } => {
-                (self.client.call(node, Command::ApplyInPlace, text)?, new_address)
+                (self.client.call(node, Command::Apply, text)?, new_address)
             }
             Change::Reboot => (self.client.call(node, Command::Reboot, &[])?, node),
         };
@@ -158,10 +155,7 @@ impl Rollout<'_> {
             };
             let is_checked = !self.is_forced && !status.cluster_id.is_empty() && self.takes_part(&status);
             let progress = if is_checked { self.poll_cluster(&status) } else { Progress::Done };
-            // Release 0.2.0 stays ready after it has lost its quorum, and would not become so again.
-            let may_be_stale = status.broker.is_empty() && !status.cluster_id.is_empty();
-            let serves = || !may_be_stale || (self.has_leader)(&status.cluster_id) != Some(false);
-            let needs_broker = is_checked || (status.is_broker_ready && serves());
+            let needs_broker = is_checked || status.is_broker_ready;
             last = (status, needs_broker);
             progress
         })?;
@@ -175,7 +169,6 @@ impl Rollout<'_> {
             DOWN => false,
             // A controller votes while its broker still loads the logs.
             STARTING => status.has_quorum_leader.unwrap_or_else(has_leader),
-            "" => status.is_broker_ready || (status.error.is_empty() && has_leader()),
             // Without a quorum, a broker still serves the partitions that it leads.
             _ => true,
         }

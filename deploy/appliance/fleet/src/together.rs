@@ -3,7 +3,7 @@
 //!
 //! Invariants:
 //! - unless forced, no node reboots while the quorum has a leader, or may have one;
-//! - no node reboots until all that can stage an update have done so. Release 0.2.0 cannot.
+//! - no node reboots until all have staged the update.
 
 use crate::client::Client;
 use crate::message::{Command, Response, Status, Trial};
@@ -36,12 +36,11 @@ impl Rollout<'_> {
             }
         }
         let pending: Vec<&Step> = steps.iter().filter(|step| step.is_pending()).collect();
-        let (staging, legacy): (Vec<&Step>, _) = pending.iter().partition(|it| !it.before.broker.is_empty());
         let mut failures = Vec::new();
         if !pending.is_empty() {
             let unchanged = |cause: String| format!("{cause}\nNo node was rebooted.");
             self.check_leaderless(changes).map_err(unchanged)?;
-            for Step { node, change, .. } in &staging {
+            for Step { node, change, .. } in &pending {
                 if let Change::Update { file, allows_downgrade, .. } = **change {
                     (self.report)(&format!("{node}: sending the update"));
                     let staged = upload(self.client, node, Command::Stage { allows_downgrade }, file);
@@ -50,11 +49,7 @@ impl Rollout<'_> {
             }
             // The uploads may have taken minutes.
             self.check_leaderless(changes).map_err(unchanged)?;
-            failures = self.reboot(&legacy);
-            if failures.len() == legacy.len() && !legacy.is_empty() {
-                return Err(unchanged(failures.into_iter().map(|(_, it)| it).collect::<Vec<_>>().join("\n")));
-            }
-            failures.extend(self.reboot(&staging));
+            failures = self.reboot(&pending);
         }
         let started =
             steps.iter().filter(|step| failures.iter().all(|(node, _)| *node != step.node)).collect();
@@ -92,10 +87,7 @@ impl Rollout<'_> {
     /// Returns the nodes that have refused, each with its message.
     fn reboot<'a>(&self, steps: &[&Step<'a>]) -> Vec<(&'a str, String)> {
         let client = self.client;
-        let request = |Step { node, change, before }: &Step| match **change {
-            Change::Update { file, allows_downgrade, .. } if before.broker.is_empty() => {
-                upload(client, node, Command::Update { allows_downgrade }, file)
-            }
+        let request = |Step { node, change, .. }: &Step| match **change {
             Change::Update { id, allows_downgrade, .. } | Change::Rollback { id, allows_downgrade } => {
                 client.call(node, Command::Switch { allows_downgrade, trial: Trial::Shared }, id.as_bytes())
             }

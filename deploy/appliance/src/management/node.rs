@@ -149,11 +149,11 @@ impl Node {
             _ if self.store.is_on_trial() => {
                 Err("an update or a config is on trial; wait for its end, or reboot to roll it back".into())
             }
-            Command::Apply | Command::ApplyInPlace => {
+            Command::Apply => {
                 let text = text()?;
                 let is_restart_enough = self.check(&text, &facts)?;
                 self.store.stage_config(&text)?;
-                if !is_restart_enough || request.command == Command::Apply {
+                if !is_restart_enough {
                     return Ok("rebooting to try the config".into());
                 }
                 lock(&self.facts).restart = Some(Restart::Trial);

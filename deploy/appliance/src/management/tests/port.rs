@@ -78,7 +78,7 @@ fn start_broker(node: &Node, config: &Config) {
     facts.has_quorum_leader = config.get("leader").map(|value| value == "true");
     facts.broker = match config.get("state").or(config.get(&format!("state.of.{}", store.version()))) {
         _ if !facts.error.is_empty() || store.version() == "broken" => DOWN,
-        Some(state) => [STARTING, NO_QUORUM, NOT_SERVING].into_iter().find(|it| *it == state).unwrap_or(""),
+        Some(state) => [STARTING, NO_QUORUM, NOT_SERVING].into_iter().find(|it| *it == state).unwrap(),
         None => READY,
     };
     if facts.broker == READY && store.state().active != store.slot {

@@ -71,11 +71,6 @@ fn broker_keys_are_tried_and_rolled_back_without_a_reboot() {
     assert_eq!(fleet.nodes.each_ref().map(|(_, disk)| disk.config().contains("a.b=1")), [true, false, false]);
     fleet.apply(["supervised=1\nappliance.hostname=x", "supervised=1\ncorelog.cpus=1", "a.b=2"]).unwrap();
     assert_eq!((fleet.boots(), restarts()), ("110".into(), "0 0 1".into()));
-
-    // A client of 0.2.0 waits for a new boot.
-    let text = fleet.keys.config(&format!("{CLUSTER}\na.b=3"));
-    fleet.client.call(&fleet.nodes[2].0, Command::Apply, text.as_bytes()).unwrap();
-    assert_eq!(fleet.boots(), "111");
 }
 
 #[test]
@@ -87,10 +82,10 @@ fn trial_without_a_reboot_is_not_confirmed_early_and_ends_at_a_power_cut() {
     let call = |command, body: &str| {
         node.handle(Request::new(command, body.len() as u64).unwrap(), &mut body.as_bytes())
     };
-    call(Command::ApplyInPlace, &new).unwrap();
+    call(Command::Apply, &new).unwrap();
     assert_fails(call(Command::Confirm, &fleet::id_of(old.as_bytes())), "being restarted");
     assert_eq!(node.switch_config().unwrap().get("a.b"), Some("1"));
-    assert_fails(call(Command::ApplyInPlace, &old), "on trial");
+    assert_fails(call(Command::Apply, &old), "on trial");
     assert_eq!(disk.boot().config_for_boot().unwrap().unwrap(), old.as_bytes());
 }
 
@@ -151,7 +146,7 @@ fn rollback_of_an_update_that_stopped_halfway_leaves_the_other_nodes_alone() {
     fleet.roll_back(true).unwrap();
     assert_eq!((versions(), fleet.boots()), ("v6 v6 v6".into(), "311".into()));
 
-    // The second node has no previous release, like one that has returned to 0.2.0.
+    // The second node has no previous release.
     update_one(0, "v7", 7).unwrap();
     assert_fails(update_one(1, "broken", 7), "fell back");
     fleet.roll_back(true).unwrap();
@@ -183,15 +178,13 @@ fn update_together_reboots_no_node_unless_all_accept_it_and_the_quorum_has_no_le
 }
 
 #[test]
-fn update_together_needs_no_force_without_a_leader_also_on_nodes_of_0_2_0() {
-    for state in ["no-quorum", "0.2.0"] {
-        let fleet = Fleet::new(&format!("state.of.v5={state}"));
-        let file = &file(&fleet.keys.sign(&update("v6", 6)));
-        let id = &Update::read(file).unwrap().manifest.id;
-        let steps = fleet.steps(|_| Change::Update { file, id, allows_downgrade: false });
-        let elsewhere = Rollout { has_leader: &|_| Some(true), ..fleet.rollout(false) };
-        assert_fails(elsewhere.run_together(&steps), "the quorum has a leader");
-        fleet.rollout(false).run_together(&steps).unwrap();
-        assert_eq!(fleet.all(|status| status.version), "v6 v6 v6");
-    }
+fn update_together_needs_no_force_without_a_leader() {
+    let fleet = Fleet::new("state.of.v5=no-quorum");
+    let file = &file(&fleet.keys.sign(&update("v6", 6)));
+    let id = &Update::read(file).unwrap().manifest.id;
+    let steps = fleet.steps(|_| Change::Update { file, id, allows_downgrade: false });
+    let elsewhere = Rollout { has_leader: &|_| Some(true), ..fleet.rollout(false) };
+    assert_fails(elsewhere.run_together(&steps), "the quorum has a leader");
+    fleet.rollout(false).run_together(&steps).unwrap();
+    assert_eq!(fleet.all(|status| status.version), "v6 v6 v6");
 }
