@@ -13,8 +13,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// What a node adds to the command line of `kafka-server-start.sh`. Scripts search the process list for
-/// `kafka.Kafka`, and Kafka's stop script also for `java`. It has the form of an override, since the stop
-/// script of 0.2.0 finds only a node whose command line it can parse.
+/// `kafka.Kafka`, and Kafka's stop script also for `java`.
 pub const PROCESS_ARGUMENT: &str = "--override=without=java kafka.Kafka";
 
 /// A node reads its log dirs before it binds its ports, and a hung disk must not block `-daemon`.
@@ -196,9 +195,6 @@ mod tests {
             let (renamed, mut expected) = (like_kafkas(words(given), "a"), words(expected));
             expected.insert(1, PROCESS_ARGUMENT.into());
             assert_eq!(renamed, expected);
-            // `corelog start` has the options of 0.2.0's script.
-            let options = renamed[1..].iter().map(|it| it.display().to_string());
-            assert!(crate::cli::parse("corelog", ["start".to_owned()].into_iter().chain(options)).is_ok());
             assert_eq!(like_kafkas(renamed.clone(), "a"), renamed);
             assert_eq!(parse(&renamed).unwrap(), parse(&words(given)).unwrap());
         }

@@ -54,11 +54,6 @@ impl Security {
         self.tls.is_some()
     }
 
-    #[must_use]
-    pub fn has_login(&self) -> bool {
-        self.login.is_some()
-    }
-
     /// Loads the stores and the JAAS file that the properties need. The error names the key and the cause.
     pub fn from_properties(props: &BTreeMap<String, String>) -> Result<Self, String> {
         let get = |key: &str| props.get(key).map(String::as_str);

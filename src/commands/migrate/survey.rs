@@ -470,7 +470,7 @@ fn read_versions(cluster: &mut Cluster, id: i32) -> Result<(Node, Vec<(String, i
         let levels: Vec<_> = finalized.map(|it| (it.name.to_string(), it.max_version_level)).collect();
         // Corelog has the levels of Kafka 4.4.
         let is_corelog = node.newest.is_some_and(|it| it >= upgrade::KAFKA_4)
-            && matches!(identify(connection, id, true), Ok(Software::Corelog(_)));
+            && matches!(identify(connection), Ok(Software::Corelog(_)));
         Ok((Node { is_corelog, ..node }, levels))
     })
 }

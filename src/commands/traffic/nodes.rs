@@ -2,7 +2,7 @@
 //! the console of each broker that no earlier one has covered.
 
 use super::Options;
-use super::session::{Credentials, EARLIER_RELEASE, Session};
+use super::session::{Credentials, Session};
 use crate::admin::listener::{ADMIN, Listener};
 use client::Connection;
 use kafka_client::admin::configs::Resource;
@@ -111,7 +111,7 @@ impl Figures {
 fn software_of(cluster: &Cluster, broker: &Node) -> Option<Software> {
     let address = format!("{}:{}", host_of(broker), broker.port);
     let connection = Connection::connect_with(&address, "corelog", CONFIGS_TIMEOUT, cluster.security());
-    identify(&mut connection.ok()?, broker.id, true).ok()
+    identify(&mut connection.ok()?).ok()
 }
 
 /// `configs` are the broker's, as DescribeConfigs returns them. They do not tell a console at the default
@@ -124,14 +124,8 @@ fn console_url(
     let mut props = Props::new();
     match configs.get(ADMIN.address) {
         Some(Some(address)) => drop(props.insert(ADMIN.address.to_owned(), address.clone())),
-        hidden => match (software(), hidden) {
-            (Some(Software::Corelog(Some(_))) | None, None) => {}
-            (Some(Software::Kafka), _) => {
-                return Err("it runs Apache Kafka, which lacks this feature".to_owned());
-            }
-            (Some(Software::Corelog(None)), _) => return Err(EARLIER_RELEASE.to_owned()),
-            _ => return Err("it runs Apache Kafka, or an earlier release of Corelog".to_owned()),
-        },
+        None if software() != Some(Software::Kafka) => {}
+        _ => return Err("it runs Apache Kafka, which lacks this feature".to_owned()),
     }
     let [admin, _] = Listener::read_both(&props).map_err(|error| error.message)?;
     let admin = admin.ok_or_else(|| format!("its {} is off", ADMIN.address))?;
@@ -179,8 +173,7 @@ mod tests {
     fn the_default_address_is_tried_only_for_a_broker_that_may_have_the_figures() {
         let broker = Node { id: 1, host: "kafka-1".into(), port: 9092, rack: None };
         let url = |software| console_url(&broker, &BTreeMap::new(), || Some(software));
-        assert_eq!(url(Software::Corelog(Some("0.3.0".into()))).unwrap(), URL_DEFAULT);
-        assert_eq!(url(Software::Corelog(None)).unwrap_err(), EARLIER_RELEASE);
+        assert_eq!(url(Software::Corelog("1.0.0".into())).unwrap(), URL_DEFAULT);
         assert!(url(Software::Kafka).unwrap_err().contains("it runs Apache Kafka, which"));
     }
 }

@@ -17,8 +17,6 @@ pub fn merge_slow_problems(problems: Vec<Value>) -> Vec<Value> {
             slow.extend(others.into_iter().filter(Value::is_object));
         }
     }
-    // A node of an earlier release reports these too.
-    slow.retain(|it| !matches!(it["requests"]["cause"].as_str(), Some("quota" | "client")));
     for field in ["delayMs", "waitingMs"] {
         let ms = |problem: &Value| problem[field].as_f64().unwrap_or_default();
         slow.sort_by(|one, other| ms(other).total_cmp(&ms(one)));
@@ -40,17 +38,11 @@ mod tests {
     fn slow_requests_of_all_nodes_are_one_problem_with_the_worst_first() {
         let slow = |cause: &str, delay_ms: u32, waiting_ms: u32| json!({"kind": "slow_requests", "requests": {"cause": cause}, "delayMs": delay_ms, "waitingMs": waiting_ms});
         let mut all = merge_slow_problems(vec![slow("host", 5, 0), slow("follower", 900, 0)]);
-        all.extend([
-            json!({"kind": "queue_full"}),
-            slow("quota", 9000, 0),
-            slow("unknown", 70, 0),
-            slow("disk", 0, 1),
-        ]);
+        all.extend([json!({"kind": "queue_full"}), slow("unknown", 70, 0), slow("disk", 0, 1)]);
         let all = merge_slow_problems(all);
         assert_eq!((all.len(), &all[0]["kind"]), (2, &json!("queue_full")));
         let ranked = std::iter::once(&all[1]).chain(all[1]["others"].as_array().unwrap());
         let causes: Vec<_> = ranked.map(|it| it["requests"]["cause"].as_str().unwrap()).collect();
         assert_eq!(causes, ["disk", "follower", "unknown", "host"]);
-        assert!(merge_slow_problems(vec![slow("client", 1, 1)]).is_empty());
     }
 }

@@ -74,6 +74,4 @@ if [ -z "$leaving" ]; then
   echo "No broker leaves the cluster."
   exit 0
 fi
-# Images of 0.2.0 lack the option.
-[[ $(corelog cluster decommission --help 2>&1 || true) != *--owner* ]] || set -- --owner helm "$@"
-exec corelog cluster decommission --bootstrap-server "$BOOTSTRAP" --command-config <(echo "$CLIENT_PROPERTIES") --broker "${leaving#,}" "$@"
+exec corelog cluster decommission --bootstrap-server "$BOOTSTRAP" --command-config <(echo "$CLIENT_PROPERTIES") --broker "${leaving#,}" --owner helm "$@"

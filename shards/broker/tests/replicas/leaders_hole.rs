@@ -156,19 +156,6 @@ fn a_skipped_hole_survives_a_power_loss_after_any_job() {
     }
 }
 
-/// Releases up to 0.5.0 fetch with a high watermark of -1 to repair a hole, and would discard their records.
-#[test]
-fn the_repair_of_an_older_follower_gets_a_storage_error_at_a_lost_batch() {
-    let mut pair = with_hole_at(1);
-    pair.pass(3_000);
-    let mut request =
-        FetchRequest { replica_state: ReplicaState { replica_id: 1, replica_epoch: -1 }, ..fetch(1) };
-    assert_eq!(row(&mut pair.two, &request).hole_end, 2);
-    request.topics[0].partitions[0].high_watermark = -1;
-    let data = row(&mut pair.two, &request);
-    assert_eq!((data.error_code, data.hole_end, data.high_watermark), (56, -1, 3));
-}
-
 #[test]
 fn a_follower_joins_the_isr_at_a_lost_batch_that_ends_the_log() {
     let mut pair = Pair::new(&[]);

@@ -14,7 +14,6 @@ use kafka_client::health::brokers::Registry;
 use kafka_client::health::quorum;
 use kafka_client::health::software::{ByNode, Queries, identify};
 use protocol::ErrorCode;
-use protocol::enums::AclOperation;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -181,10 +180,8 @@ impl<'a> Context<'a> {
             nodes.clone_from(&*state.controller_software.get(Duration::from_secs(30), ask)?);
         }
         let of_brokers = state.broker_software.get(Duration::from_secs(5), || {
-            let may_describe = registry.allows(AclOperation::DescribeConfigs);
             let ids = registry.brokers.keys().filter(|id| registry.is_unfenced(**id)).map(|id| (*id, *id));
-            let found =
-                brokers.each(&ids.collect(), |connection, id| identify(connection, *id, may_describe));
+            let found = brokers.each(&ids.collect(), |connection, _| identify(connection));
             Ok(found.into_iter().filter_map(|(id, software)| Some((id, software.ok()?))).collect())
         })?;
         nodes.extend(ByNode::clone(&of_brokers));

@@ -80,9 +80,8 @@ export interface Problem {
 }
 
 export interface NodeSoftware {
-  /** `null` if the node could not be asked. `kafka_or_old_corelog`: telling them apart needs DescribeConfigs. */
-  software: "corelog" | "kafka" | "kafka_or_old_corelog" | null;
-  /** `null` also for Corelog 0.2.0 and older. */
+  /** `null` if the node could not be asked. */
+  software: "corelog" | "kafka" | null;
   corelogVersion: string | null;
 }
 

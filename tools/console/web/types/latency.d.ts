@@ -27,14 +27,14 @@ export interface SlowRequests {
   requests: SlowRequest[];
   /**
    * The oldest request of each connection, if it is slow already; longest first. This and the rest are empty for a period that is
-   * over, and absent from a node of 0.3.0.
+   * over.
    */
-  waiting?: WaitingRequest[];
+  waiting: WaitingRequest[];
   /** Includes those that are not listed. */
-  waitingCount?: number;
-  silent?: SilentCore[];
+  waitingCount: number;
+  silent: SilentCore[];
   /** The log dirs and shards that the watchdog has found stuck. */
-  stuck?: { name: string }[];
+  stuck: { name: string }[];
 }
 
 /** A core that has not listed its waiting requests. */

@@ -69,8 +69,7 @@ export interface Latency {
   p50: number | null;
   p99: number | null;
   p999: number | null;
-  /** A peer of an earlier release has none. */
-  max?: number | null;
+  max: number | null;
 }
 
 /** Rates per second since the previous sample. */
@@ -86,8 +85,8 @@ export interface Point {
   produce: Latency;
   /** Of consumers. It includes the time that a fetch waits for records (`fetch.max.wait.ms`). */
   fetch: Latency;
-  /** Over the shards, from 0 to 1. A peer of an earlier release has none. */
-  load?: { mean: number; busiest: number };
+  /** Over the shards, from 0 to 1. */
+  load: { mean: number; busiest: number };
 }
 
 export interface Sample extends Point {

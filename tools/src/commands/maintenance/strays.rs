@@ -117,7 +117,7 @@ fn find(
     for broker in brokers {
         let why = match (!broker.is_fenced).then(|| strays::list(cluster, broker.id, true)) {
             Some(Ok(Listing { strays: None, failed_dirs })) if failed_dirs.is_empty() => {
-                "it runs Apache Kafka or Corelog 0.2.0. Look for *-stray in its log dirs.".to_owned()
+                "it runs Apache Kafka. Look for *-stray in its log dirs.".to_owned()
             }
             Some(Ok(Listing { strays, failed_dirs })) => {
                 found.extend(strays.into_iter().flatten());

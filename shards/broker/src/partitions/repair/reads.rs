@@ -27,8 +27,6 @@ impl Partition {
         unknown_end: UnknownEnd,
     ) -> FetchStep {
         let end = match params.by {
-            // Releases up to 0.5.0 send this to repair a hole, and would take a gap for compaction.
-            FetchedBy::Follower(replica) if replica.hw == Offset::NONE => params.offset,
             FetchedBy::Follower(_) => self.log.pass_lost(params.offset),
             FetchedBy::Repair => params.offset,
             FetchedBy::LeaderOnly | FetchedBy::Consumer { .. } => self.pass_gaps(params.offset),

@@ -63,11 +63,10 @@ fn skip_hole(soak: &Soak, replicas @ [leader, follower, _]: [i32; 3]) {
     corrupt_second_record(soak, leader);
     wait_until("the hole is found", || node.times_logged("found corrupt batches") > holes_count);
     faults::assign(soak, HOLES, 1, &replicas, "");
-    // Releases up to 0.5.0 never conclude that records are lost.
-    let errors = [ErrorCode::CorruptMessage, ErrorCode::KafkaStorageError].map(|it| Some(it.code()));
+    let corrupt = Some(ErrorCode::CorruptMessage.code());
     wait_until("the follower fails at the hole, and serves the rest", || {
         let read = topic.read(follower, Offset::ZERO);
-        read.is_some_and(|(keys, error)| (keys == "a" && errors.contains(&error)) || keys == "acde")
+        read.is_some_and(|(keys, error)| (keys == "a" && error == corrupt) || keys == "acde")
             && topic.read(follower, Offset(2)) == Some(("cde".to_owned(), None))
     });
     delete(soak, HOLES);

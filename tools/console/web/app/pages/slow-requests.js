@@ -71,7 +71,7 @@ function minutes(since, until) {
 }
 
 /** @param {Figures} figures */
-function stalls({ nodeId, stuck = [], silent = [] }) {
+function stalls({ nodeId, stuck, silent }) {
   return [
     ...stuck.map(({ name }) => notice("critical", strong(`Node ${nodeId}: ${name} is stuck. `), manualLink("sick-nodes.md#what-to-do", "What to do"))),
     ...silent.map(({ core, cause, culprit, blockedMs }) =>
@@ -87,9 +87,9 @@ function stalls({ nodeId, stuck = [], silent = [] }) {
  * @param {Figures[]} nodes
  */
 function waiting(nodes) {
-  const all = nodes.flatMap(({ nodeId, waiting: rows = [] }) => rows.map((row) => ({ ...row, nodeId })));
+  const all = nodes.flatMap(({ nodeId, waiting: rows }) => rows.map((row) => ({ ...row, nodeId })));
   const rows = all.toSorted((one, other) => other.delayMs - one.delayMs).slice(0, WAITING_MAX);
-  const total = nodes.reduce((sum, { waitingCount = 0 }) => sum + waitingCount, 0);
+  const total = nodes.reduce((sum, { waitingCount }) => sum + waitingCount, 0);
   if (rows.length === 0) return [];
   const table = dataTable({ rows }, { label: "Waiting requests", none: "" }, [
     { title: "Node", isMinor: true, isNumber: true, cell: (row) => row.nodeId },

@@ -102,7 +102,7 @@ export function stateBadge({ state, error }) {
 /** @param {NodeSoftware} node */
 export function softwareName({ software, corelogVersion }) {
   if (!software) return UNKNOWN;
-  return { corelog: `Corelog ${corelogVersion ?? "0.2.0 or older"}`, kafka: "Kafka", kafka_or_old_corelog: "Kafka or old Corelog" }[software];
+  return software === "kafka" ? "Kafka" : `Corelog ${corelogVersion}`;
 }
 
 /** @param {Maintenance | undefined} maintenance */

@@ -52,7 +52,7 @@ function plots(ids, byNode, seconds) {
     plot("Slowest produce", duration, (sample) => sample.produce.max, link),
     plot("Slow requests", count, (sample) => sample.slowRequests, link),
     plot("Produce p99", duration, (sample) => sample.produce.p99, link),
-    plot("Busiest core", percent, (sample) => sample.load?.busiest),
+    plot("Busiest core", percent, (sample) => sample.load.busiest),
     plot("Bytes in", byteRate, (sample) => sample.bytesIn),
     plot("Bytes out", byteRate, (sample) => sample.bytesOut),
   );
