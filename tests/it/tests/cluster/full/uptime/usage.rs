@@ -24,6 +24,8 @@ pub struct Usage {
     segment_count: u64,
     /// For each window.
     wake_up_counts: Vec<u64>,
+    /// In one window in which the other nodes run, so that it includes replication.
+    unfrozen_wake_up_count: u64,
     /// Over all windows. A timer that spins causes no wake-up.
     processor_time: Duration,
 }
@@ -47,6 +49,10 @@ pub fn measure(
     let recent = &descriptors[descriptors.len().saturating_sub(AVERAGED_DAYS)..];
     // Lets the day's jobs finish.
     std::thread::sleep(WINDOW / 2);
+    let waits_before = Vec::from_iter(nodes.iter().map(|node| waits(node)));
+    std::thread::sleep(WINDOW);
+    let unfrozen =
+        Vec::from_iter(nodes.iter().zip(&waits_before).map(|(node, before)| wake_ups(before, &waits(node))));
     let usage = |(index, node): (usize, &&Node)| {
         let others = || nodes.iter().filter(|other| other.pid() != node.pid());
         others().for_each(|other| other.signal("STOP"));
@@ -60,9 +66,6 @@ pub fn measure(
         others().for_each(|other| other.signal("CONT"));
         // They catch up before the next node is measured.
         std::thread::sleep(Duration::from_secs(2));
-        let wake_ups = |before: &BTreeMap<String, u64>, after: &BTreeMap<String, u64>| {
-            after.iter().map(|(thread, count)| count.saturating_sub(*before.get(thread).unwrap_or(&0))).sum()
-        };
         let partitions = names(&node.data()).into_iter().map(|name| names(&node.data().join(name)));
         Usage {
             heap_bytes: own.iter().map(|(_, heap_bytes, _)| *heap_bytes).min().expect("there are samples"),
@@ -74,6 +77,7 @@ pub fn measure(
             series_count: series_counts[index],
             segment_count: partitions.flatten().filter(|name| name.ends_with(".log")).count() as u64,
             wake_up_counts: own.windows(2).map(|pair| wake_ups(&pair[0].0, &pair[1].0)).collect(),
+            unfrozen_wake_up_count: unfrozen[index],
             processor_time: own[WINDOW_COUNT].2 - own[0].2,
         }
     };
@@ -81,7 +85,7 @@ pub fn measure(
 }
 
 impl Usage {
-    /// Names each figure that has grown by more than 5 %.
+    /// Names each figure that has grown by more than 5 %, or has doubled if it varies that much.
     pub fn growth_since(&self, before: &Usage, kept_segment_count: u64) -> Vec<String> {
         let windows = |usage: &Usage| usage.wake_up_counts.clone().into_iter();
         let figures = [
@@ -99,6 +103,10 @@ impl Usage {
         if self.processor_time > before.processor_time * 2 + Duration::from_millis(200) {
             grown.push(format!("CPU time from {:?} to {:?}", before.processor_time, self.processor_time));
         }
+        let [earlier, now] = [before, self].map(|usage| usage.unfrozen_wake_up_count);
+        if now > 2 * earlier {
+            grown.push(format!("wake-ups with replication from {earlier} to {now}"));
+        }
         grown
     }
 }
@@ -111,6 +119,10 @@ fn proc(node: &Node, name: &str) -> String {
 fn names(dir: &Path) -> Vec<String> {
     let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
     entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect()
+}
+
+fn wake_ups(before: &BTreeMap<String, u64>, after: &BTreeMap<String, u64>) -> u64 {
+    after.iter().map(|(thread, count)| count.saturating_sub(*before.get(thread).unwrap_or(&0))).sum()
 }
 
 /// How often each thread has gone to sleep.
