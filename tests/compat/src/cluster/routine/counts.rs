@@ -56,28 +56,34 @@ impl Counts {
     }
 }
 
-/// Describes each kind that all of our runs have, and none of Kafka's. What an application sees once it hangs
-/// differs from run to run, so a library and role that always hangs on Kafka is not compared.
-pub fn missing(ours: &[Counts], kafka: &[Counts]) -> Vec<String> {
-    let all_have = |runs: &[Counts], key: &Key| runs.iter().all(|run| run.0.contains_key(key));
-    let is_excused = |key: &Key| {
-        kafka.iter().any(|run| run.0.contains_key(key)) || all_have(kafka, &(key.0, key.1, gap_kind(HANG)))
-    };
-    let describe = |((library, role, kind), it): (&Key, &Occurrences)| {
-        format!("{library} {role:?}: {kind}, {} times in {:?}, first: {}", it.count, it.steps, it.first)
-    };
-    ours[0].0.iter().filter(|(key, _)| all_have(ours, key) && !is_excused(key)).map(describe).collect()
+/// Describes the hangs of librdkafka, which no run of Kafka excuses: a stop's grace period prevents them.
+pub fn hangs(run: &Counts) -> Vec<String> {
+    let is_hang = |(library, _, kind): &Key| *library == "librdkafka" && *kind == gap_kind(HANG);
+    run.0.iter().filter(|(key, _)| is_hang(key)).map(describe).collect()
 }
 
-/// Prints a row for each kind, with a count for each run.
-pub fn print(ours: &[Counts], kafka: &[Counts]) {
-    println!("{:<13} {:<12} {:>12} {:>12}  kind", "library", "role", "Corelog", "Kafka");
+/// Describes each kind that at least `runs_min` of our runs have, and none of Kafka's.
+pub fn missing(ours: &[Counts], kafka: &[Counts], runs_min: usize) -> Vec<String> {
+    let count = |runs: &[Counts], key: &Key| runs.iter().filter(|run| run.0.contains_key(key)).count();
+    let kinds = BTreeMap::from_iter(ours.iter().flat_map(|run| &run.0)).into_iter();
+    kinds.filter(|(key, _)| count(ours, key) >= runs_min && count(kafka, key) == 0).map(describe).collect()
+}
+
+/// Has a row for each kind, with a count for each run.
+pub fn table(ours: &[Counts], kafka: &[Counts]) -> String {
+    let mut rows =
+        vec![format!("{:<13} {:<12} {:>12} {:>12}  kind\n", "library", "role", "Corelog", "Kafka")];
     let keys = BTreeSet::from_iter(ours.iter().chain(kafka).flat_map(|run| run.0.keys()));
     for key @ (library, role, kind) in keys {
         let count = |run: &Counts| run.0.get(key).map_or(0, |it| it.count).to_string();
         let [left, right] = [ours, kafka].map(|runs| Vec::from_iter(runs.iter().map(count)).join(", "));
-        println!("{library:<13} {:<12} {left:>12} {right:>12}  {kind}", format!("{role:?}"));
+        rows.push(format!("{library:<13} {:<12} {left:>12} {right:>12}  {kind}\n", format!("{role:?}")));
     }
+    rows.concat()
+}
+
+fn describe(((library, role, kind), it): (&Key, &Occurrences)) -> String {
+    format!("{library} {role:?}: {kind}, {} times in {:?}, first: {}", it.count, it.steps, it.first)
 }
 
 fn gap_kind(limit: Duration) -> String {
@@ -93,7 +99,7 @@ mod tests {
     fn run(role: Role, progress_s: &[u64], errors: &[(u64, &str)]) -> Counts {
         let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
-        let mut application = Application::new("java", role, at(if role.is_new() { 30 } else { 0 }));
+        let mut application = Application::new("librdkafka", role, at(if role.is_new() { 30 } else { 0 }));
         application.progress.extend(progress_s.iter().map(|seconds| at(*seconds)));
         for (seconds, kind) in errors {
             application.errors.push(Error {
@@ -129,26 +135,22 @@ mod tests {
         let ours = [run(Role::Copier, &STEADY, &[(40, "a"), (50, "a")])];
         let mut kafka =
             vec![run(Role::Copier, &STEADY, &[(40, "b")]), run(Role::Producer, &STEADY, &[(40, "a")])];
-        assert_eq!(missing(&ours, &kafka).len(), 1);
+        assert_eq!(missing(&ours, &kafka, 1).len(), 1);
         kafka.push(run(Role::Copier, &STEADY, &[(90, "a")]));
-        assert!(missing(&ours, &kafka).is_empty());
+        assert!(missing(&ours, &kafka, 1).is_empty());
     }
 
     #[test]
-    fn a_kind_counts_only_if_every_run_of_ours_has_it() {
+    fn a_kind_counts_if_any_two_runs_of_ours_have_it() {
         let with = |errors| run(Role::Copier, &STEADY, errors);
-        let ours = [with(&[(40, "a"), (40, "b")]), with(&[(40, "b"), (40, "c")])];
-        let found = missing(&ours, &[with(&[])]);
-        assert!(matches!(&found[..], [only] if only.starts_with("java Copier: b,")), "{found:?}");
+        let ours = [with(&[(40, "a")]), with(&[(40, "b"), (40, "c")]), with(&[(40, "b")])];
+        let found = missing(&ours, &[run(Role::Copier, &[29, 35], &[])], 2);
+        assert!(matches!(&found[..], [only] if only.starts_with("librdkafka Copier: b,")), "{found:?}");
     }
 
     #[test]
-    fn a_hang_excuses_every_kind_in_its_role_and_a_stall_does_not() {
-        let ours = [run(Role::Copier, &STEADY, &[(40, "a")])];
-        assert!(missing(&ours, &[run(Role::Copier, &[29, 35], &[])]).is_empty());
-        let once = [run(Role::Copier, &[29, 35], &[]), run(Role::Copier, &STEADY, &[])];
-        assert_eq!(missing(&ours, &once).len(), 1);
-        assert_eq!(missing(&ours, &[run(Role::Consumer, &[29, 35], &[])]).len(), 1);
-        assert_eq!(missing(&ours, &[run(Role::Copier, &[29, 55, 70, 85], &[])]).len(), 1);
+    fn one_hang_of_librdkafka_counts_and_a_stall_does_not() {
+        assert_eq!(hangs(&run(Role::Copier, &[29, 35], &[])).len(), 1);
+        assert!(hangs(&run(Role::Copier, &[29, 55, 70, 85], &[])).is_empty());
     }
 }

@@ -6,10 +6,10 @@
 //! reassignments and changes of broker configs. No node is killed, since Kafka's errors after a kill would
 //! excuse ours after a clean stop.
 //!
-//! Every kind that a library sees in a role on Corelog must also occur there on Kafka, unless that role
-//! always hangs on Kafka. Chance decides whether a stop catches a request in flight, and Kafka's own runs
-//! differ in their kinds. So while a kind is missing, the brokers run again in turns, up to `ROUTINE_RUNS`
-//! times each. A kind fails the check if all of Corelog's runs have it, and none of Kafka's.
+//! Any hang of librdkafka on Corelog fails the check. Chance decides whether a stop catches a request in
+//! flight, and Kafka's own runs differ in their kinds. So while a library sees a kind in a role only on
+//! Corelog, the brokers run again in turns, up to `ROUTINE_RUNS` times each. A kind fails the check if two of
+//! Corelog's runs have it, and none of Kafka's. The counts are saved in `results/routine.txt`.
 //!
 //! `CORELOG_KEEP=1` keeps the logs of the nodes, and those of the libraries with every error and its time.
 
@@ -30,6 +30,7 @@ use protocol::client::alter_partition_reassignments::{
 use super::deployment::await_preferred_leaders;
 use crate::host::{Broker, KAFKA_START_MAX};
 use crate::report::Report;
+use crate::results;
 use applications::{Application, Applications, LIBRARIES, PARTITIONS_COUNT, Role};
 use counts::{Counts, HANG, STALL};
 
@@ -70,20 +71,27 @@ pub fn run() -> u32 {
     let runs_max = std::env::var("ROUTINE_RUNS").map_or(3, |text| text.parse().expect("a number"));
     let mut report = Report::new("cluster");
     report.check("applications see no kind of error, stall or hang that they do not see on Kafka", || {
-        let (mut ours, mut kafka) = (vec![count(Broker::Corelog)?], Vec::new());
-        loop {
+        let (mut ours, mut kafka) = (Vec::new(), Vec::new());
+        let faults = loop {
             if kafka.len() < ours.len() {
                 kafka.push(count(Broker::KAFKA).map_err(|error| format!("on Kafka: {error}"))?);
             } else {
                 ours.push(count(Broker::Corelog)?);
             }
-            counts::print(&ours, &kafka);
-            let missing = counts::missing(&ours, &kafka);
-            if missing.is_empty() {
-                return Ok(format!("{} runs of Corelog, {} of Kafka", ours.len(), kafka.len()));
-            } else if kafka.len() >= runs_max {
-                return Err(format!("only on Corelog:\n  {}", missing.join("\n  ")));
+            let table = format!("# Corelog at {}\n{}", results::commit()?, counts::table(&ours, &kafka));
+            print!("{table}");
+            std::fs::write(results::path("routine"), table).map_err(|error| error.to_string())?;
+            let hangs = Vec::from_iter(ours.iter().flat_map(counts::hangs));
+            if !hangs.is_empty() {
+                break hangs;
+            } else if kafka.len() >= runs_max || counts::missing(&ours, &kafka, 1).is_empty() {
+                break counts::missing(&ours, &kafka, ours.len().min(2));
             }
+        };
+        if faults.is_empty() {
+            Ok(format!("{} runs of Corelog, {} of Kafka", ours.len(), kafka.len()))
+        } else {
+            Err(format!("on Corelog:\n  {}", faults.join("\n  ")))
         }
     });
     report.close()
