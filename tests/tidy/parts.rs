@@ -31,3 +31,38 @@ fn every_pattern_of_the_release_pass_and_the_weekly_run_matches_a_long_part() {
     let unused = String::from_utf8_lossy(&done.stdout).lines().map(str::to_owned).collect();
     report("patterns that match no long part", unused);
 }
+
+/// Runs the real `tests/run` in a folder of its own, with one long part whose outcome and binary are given.
+#[test]
+fn a_pass_after_a_failure_of_the_same_binary_is_recorded_only_with_a_cause() {
+    let dir = std::env::temp_dir().join(format!("corelog-record-{}", std::process::id()));
+    std::fs::create_dir_all(dir.join("tests/results")).expect("it can be created");
+    let parts = format!(
+        r#"pushd '{}' > /dev/null && . tests/parts.sh && popd > /dev/null
+        long_parts() {{ echo sim:x; }}
+        part() {{ echo "TESTED_BINARY=$ID" >> "$COUNTS_FILE"; return "$CODE"; }}"#,
+        root().display()
+    );
+    std::fs::write(dir.join("tests/parts.sh"), parts).expect("it can be written");
+    std::fs::write(dir.join("tests/results/long.tsv"), "").expect("it can be written");
+    std::os::unix::fs::symlink(root().join("tests/run"), dir.join("tests/run")).expect("it can be linked");
+    for (binary, code, cause, outcome, last_failure) in [
+        ("a", "1", None, "FAIL", "=a (exit status 1)"),
+        ("a", "0", None, "FAIL", "=a (exit status 1)"),
+        ("a", "0", Some("a full\tdisk"), "PASS", "=a (exit status 1) cause: a full disk"),
+        ("a", "0", None, "PASS", "=a (exit status 1) cause: a full disk"),
+        ("a", "2", Some("the same"), "FAIL", "=a (exit status 2)"),
+        ("a", "0", None, "FAIL", "=a (exit status 2)"),
+        ("b", "0", None, "PASS", "=a (exit status 2)"),
+    ] {
+        let mut run = Command::new(dir.join("tests/run"));
+        run.args(["--only", "sim:x"]).args(cause.iter().flat_map(|cause| ["--cause", cause]));
+        let done =
+            run.env_remove("FAILURE_CAUSE").envs([("ID", binary), ("CODE", code)]).output().expect("it runs");
+        let table = std::fs::read_to_string(dir.join("tests/results/long.tsv")).expect("it is there");
+        let row = Vec::from_iter(table.lines().last().expect("it has the row").split('\t'));
+        assert_eq!((row[3], done.status.success()), (outcome, outcome == "PASS"), "{done:?}");
+        assert!(row[5].ends_with(last_failure), "{table}");
+    }
+    std::fs::remove_dir_all(dir).expect("it can be removed");
+}

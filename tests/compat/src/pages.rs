@@ -226,9 +226,9 @@ fn reasons(results: &Results) -> String {
     let mut groups: BTreeMap<(Word, &str), Vec<&str>> = BTreeMap::new();
     for (name, Outcome { word, reason, .. }) in results {
         match word {
-            // Of the remarks on a pass, only stretched waits and a second attempt weaken it.
+            // Of the remarks on a pass, only stretched waits and an earlier failure weaken it.
             Word::Pass => {
-                if let Some(start) = reason.find("waits x").or_else(|| reason.find("on the second attempt")) {
+                if let Some(start) = reason.find("waits x").or_else(|| reason.find(results::AFTER_FAILURE)) {
                     groups.entry((*word, &reason[start..])).or_default().push(name);
                 }
             }

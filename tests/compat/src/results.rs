@@ -3,7 +3,9 @@
 //! A line is `WORD NAME COMMIT [reason]`, where the commit is that of the tested binary, or `-` if nothing
 //! ran. Lines that begin with `#` are comments.
 //!
-//! Invariant: every change regenerates the pages under one lock, since parts run side by side.
+//! Invariants:
+//! - every change regenerates the pages under one lock, since parts run side by side;
+//! - a pass replaces a failure of the same binary only with the cause from `tests/run --cause`.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -38,6 +40,8 @@ const WORDS: [(Word, &str); 6] = [
 
 /// In place of the commit, if nothing ran.
 pub const NO_COMMIT: &str = "-";
+/// Begins the reason of a pass whose binary has also failed the test.
+pub const AFTER_FAILURE: &str = "after a failure:";
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Outcome {
@@ -86,7 +90,19 @@ pub fn saved(suite: &str) -> Result<Results, String> {
 
 /// Replaces the results of these tests.
 pub fn record(suite: &str, fresh: impl IntoIterator<Item = (String, Outcome)>) -> Result<(), String> {
-    update(suite, |results| results.extend(fresh))
+    let cause = std::env::var("FAILURE_CAUSE").unwrap_or_default();
+    update(suite, |results| fresh.into_iter().for_each(|(name, it)| replace(results, name, it, &cause)))
+}
+
+fn replace(results: &mut Results, name: String, mut fresh: Outcome, cause: &str) {
+    match results.get(&name).filter(|saved| saved.commit == fresh.commit && fresh.word == Word::Pass) {
+        Some(saved) if saved.word == Word::Fail && !cause.is_empty() => {
+            fresh = Outcome::new(Word::Pass, &fresh.commit, &format!("{AFTER_FAILURE} {cause}"));
+        }
+        Some(saved) if saved.word == Word::Fail || saved.reason.starts_with(AFTER_FAILURE) => return,
+        _ => {}
+    }
+    results.insert(name, fresh);
 }
 
 /// Records lines of the form `WORD NAME [reason]` for the tested binary.
@@ -169,6 +185,19 @@ mod tests {
     fn results_are_written_as_they_were_read() {
         let text = "# On three nodes.\nPASS a 0123abcd\nXFAIL b 0123abcd fails on Kafka too\nTODO c -\n";
         assert_eq!(list(text, &parse(text).unwrap()), text);
+    }
+
+    #[test]
+    fn a_pass_replaces_a_failure_of_the_same_binary_only_with_a_cause() {
+        let mut results = parse("FAIL a 0123abcd timed out").unwrap();
+        let mut pass = |commit, cause| {
+            replace(&mut results, "a".to_owned(), Outcome::new(Word::Pass, commit, ""), cause);
+            list("", &results)
+        };
+        assert_eq!(pass("0123abcd", ""), "FAIL a 0123abcd timed out\n");
+        assert_eq!(pass("0123abcd", "its pipe"), "PASS a 0123abcd after a failure: its pipe\n");
+        assert_eq!(pass("0123abcd", ""), "PASS a 0123abcd after a failure: its pipe\n");
+        assert_eq!(pass("4567abcd", ""), "PASS a 4567abcd\n");
     }
 
     #[test]

@@ -46,9 +46,6 @@ const SUITES: [Suite; 4] = [
         protocol: Some("consumer"),
     },
 ];
-/// Some tests race with their own threads, or give a JVM 30 s, and so fail on a busy machine. If no more than
-/// this many fail, they run once more on a new cluster, as in sarama's own CI. The result says so.
-const RERUNS_MAX: usize = 10;
 /// Set once the suites are built and this program runs in its own network namespace.
 const IS_ISOLATED: &str = "SUITES_ARE_ISOLATED";
 
@@ -122,16 +119,7 @@ impl Suite {
         if tests.is_empty() {
             return Err("no such test".to_owned());
         }
-        let mut verdicts = self.run_sections(broker, &tests)?;
-        tests.retain(|test| verdicts[test.name].0 == Word::Fail);
-        // A duplicate that franz-go's tests see only once is still a fault.
-        if self.client != Client::Franz && tests.len() <= RERUNS_MAX {
-            let again = self.run_sections(broker, &tests)?;
-            for test in tests.iter().filter(|test| again[test.name].0 == Word::Pass) {
-                println!("{} has passed only when it ran again", test.name);
-                verdicts.insert(test.name, (Word::Pass, "on the second attempt".to_owned()));
-            }
-        }
+        let verdicts = self.run_sections(broker, &tests)?;
         if broker == Broker::Corelog {
             let commit = results::commit()?;
             let suffix = self.protocol.map(|protocol| format!("[{protocol}]")).unwrap_or_default();
