@@ -162,7 +162,8 @@ fn begin(run: &Run) -> io::Result<Report> {
         "A fixed rate of 1 KiB requests with `acks=all`, each alone on its connection. Partitions: {partitions}, with three \
          replicas and one shard a node. A row names the round trip between the nodes; with `loss`, one packet in 10,000 is \
          lost. `batches` has a request of 100 KiB every 125 ms instead. TCP has Linux's defaults, except that the rows with \
-         `loss` have `net.ipv4.tcp_slow_start_after_idle=0` for all sides. \
+         `loss` have `net.ipv4.tcp_slow_start_after_idle=0` for all sides. They leave Kafka out, which would also need \
+         `net.ipv4.tcp_rto_min_us` for Corelog's short retransmission timeout. \
          The clients are near, and all processes share all CPUs. {rounds} rounds of {readme_seconds} s in `1ms`, and of \
          {seconds} s in the other rows. The bare server sends without waiting. `cpu_percent` is of one core, for the three \
          nodes; `used_percent` is of all CPUs, for the nodes, the generator and the network.{}",
@@ -225,7 +226,7 @@ fn measure_kafka_rows(
     report: &mut Report,
     mut measure: impl FnMut(&Run, Row) -> io::Result<Rounds>,
 ) -> io::Result<Vec<Row>> {
-    let rows = run.rows.iter().map(|&row| Ok((row, measure(run, row)?)));
+    let rows = run.rows.iter().filter(|row| !row.has_loss()).map(|&row| Ok((row, measure(run, row)?)));
     let mut rows = rows.collect::<io::Result<Vec<_>>>()?;
     let flaw = rows.iter().find(|(row, _)| *row == ONE_MS).and_then(|(_, rounds)| match rounds {
         Ok(rounds) => flaw_of_kafka(|quantity| {
@@ -555,6 +556,7 @@ mod tests {
             assert_eq!((failed.unwrap(), &rates[..]), (Vec::new(), expected_rates), "{flaw:?}");
             assert_eq!(report.values(ONE_MS.name, "kafka", "take"), [rates.len() as f64]);
             assert_eq!(report.median(TEN_MS.name, "kafka", "take").is_some(), has_other_row);
+            assert_eq!(report.median(ONE_MS_LOSS.name, "kafka", "take"), None);
             assert_eq!(rates.last(), Some(&run.rate));
         }
     }
