@@ -9,17 +9,30 @@ inputs:
 runs:
   using: composite
   steps:
-    - uses: actions/setup-go@v5
+    - uses: actions/setup-go@v6
       with:
         go-version-file: tests/compat/peer/smoke/franz/go.mod
-    - uses: actions/setup-node@v4
+    - uses: actions/setup-node@v6
       with:
         node-version: 20
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
     - shell: bash
       run: rustup toolchain install 1.95.0 --profile minimal --component clippy,rustfmt && rustup default 1.95.0
+    - uses: Swatinem/rust-cache@v2
+      with:
+        cache-directories: ~/.cache/corelog-peer
+        cache-on-failure: true
+        # The long parts would evict the cache of CI.
+        save-if: ${{ inputs.arguments == '' }}
+    # In a user namespace, root cannot enter another user's home of mode 0750.
+    - shell: bash
+      run: chmod o+x "$HOME"
     # Root, for the tests that mount file systems and run containers.
     - shell: bash
       env:
         ARGUMENTS: ${{ inputs.arguments }}
       run: sudo --preserve-env env "PATH=$PATH" .ci/run $ARGUMENTS
+    # The runner's user saves the cache.
+    - if: always()
+      shell: bash
+      run: sudo chown -R "$(id -u)" target ~/.cargo ~/.cache

@@ -15,9 +15,10 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    # Without the cache, a run takes about 50 minutes.
+    timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - uses: ./.github/run-tests
 
   # Emulation shows no fault of memory ordering, so the default tier also runs on real ARM cores.
@@ -25,8 +26,9 @@ jobs:
     runs-on: ubuntu-24.04-arm
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - run: rustup toolchain install 1.95.0 --profile minimal --component rustfmt && rustup default 1.95.0
+      - uses: Swatinem/rust-cache@v2
       - run: cargo fetch --locked
       # This tier fetches no tool, and with CI=true a test that lacks one would fail instead of being skipped.
       - run: env -u CI tests/run

@@ -12,7 +12,7 @@ jobs:
   advisories:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - uses: EmbarkStudios/cargo-deny-action@v2
         with:
           arguments: --workspace
@@ -23,7 +23,7 @@ jobs:
     outputs:
       arguments: ${{ steps.list.outputs.arguments }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - id: list
         run: |
           . tests/parts.sh
@@ -42,13 +42,13 @@ jobs:
         arguments: ${{ fromJSON(needs.groups.outputs.arguments) }}
     steps:
       # The upgrade test builds the previous release from the history.
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           fetch-depth: 0
       - name: Install what only long parts need
         run: sudo apt-get update -q && sudo apt-get install -q -y gcc-aarch64-linux-gnu qemu-user musl-tools iptables libkrb5-dev
       - if: contains(matrix.arguments, 'system:')
-        uses: actions/setup-python@v5
+        uses: actions/setup-python@v6
         with:
           python-version: "3.11"
       - if: contains(matrix.arguments, 'system:')
