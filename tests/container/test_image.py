@@ -17,6 +17,11 @@ class Image(Case):
     def test_is_smaller_than_60_mb(self):
         self.assertLess(int(sh("du", "-sb", image()[0]).split()[0]), 60_000_000)
 
+    def test_both_images_have_the_standard_labels(self) -> None:
+        for stage in (REPOSITORY / "deploy/Containerfile").read_text().split("\nFROM scratch")[1:]:
+            labels = re.findall(r"org\.opencontainers\.image\.(\w+)=", stage)
+            self.assertEqual(labels, ["title", "description", "licenses", "version", "revision"])
+
     def test_a_node_without_settings_keeps_its_records_on_a_read_only_root(self):
         mounts = {"/var/lib/kafka/data": self.dir / "data"}
         node = Container(self.host, mounts=mounts, read_only=True)
