@@ -34,7 +34,7 @@ RELEASE_PASS="sim:* cluster:* exchange:* migrate:* soak:* appliance:* bench:* qu
   kafka-tests:own-requests kafka-tests:own-groups-848 kafka-tests:tools system:upgrade system:transactions"
 # The weekly workflow runs all other long parts. These need a Debian host, or compare rates, which a shared host distorts.
 # A release makes the builds of packages:pgo itself.
-NOT_WEEKLY="appliance:* bench:* quotas:* packages:debian packages:pgo container:docker machines:linux-6.1"
+NOT_WEEKLY="appliance:* bench:* quotas:* packages:debian packages:pgo container:docker machines:linux-*"
 # The broker under test. TESTED_BINARY names one that is already built, such as that of the packages.
 BINARY=$(realpath -sm "${TESTED_BINARY:-target/release/corelog}")
 KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
@@ -90,7 +90,7 @@ long_parts() {
     prometheus:all jmx:clients quotas:all \
     bench:{kafka,agreement} \
     memory:remote-index \
-    machines:{aarch64,linux-6.1} \
+    machines:{aarch64,linux-6.1,linux-5.10} \
     "$SYSTEM_PARTS" \
     fuzz:{differential,jaas,sasl,jks,subject,path,rules,rmi}
 }
@@ -446,10 +446,10 @@ long_part() {
       local cross
       cross=$(tests/machines/build-aarch64) && CORELOG_BIN=$cross tests/packages/glibc &&
         tests/machines/aarch64.py "$cross" "$BINARY";;
-    machines:linux-6.1)
+    machines:linux-*)
       need qemu-system-x86_64 apt-get busybox cpio strip mkfs.xfs mkfs.ext4
       local kernel
-      kernel=$(tests/machines/fetch-linux) || skip "needs Debian 12's kernel"
+      kernel=$(tests/machines/fetch-linux "${2#linux-}") || skip "needs Debian's kernel"
       tests/machines/linux.py "$BINARY" "$kernel";;
     fuzz:differential) cargo_test -p differential -p corelog --test codec;;
     fuzz:*) count FUZZ_SECONDS 300 1200; fuzz "$2";;

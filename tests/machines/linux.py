@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs a node on Debian 12's kernel under QEMU: on io_uring with ext4, as Debian has it, and on epoll with XFS, as RHEL has it.
+"""Runs a node on a Debian kernel under QEMU: on its default runtime with ext4, and on epoll with XFS, as RHEL has it.
 
     linux.py BINARY KERNEL_FOLDER        the folder is that of fetch-linux
 
@@ -34,12 +34,12 @@ from steps import (
 MODULES = """virtio_ring virtio virtio_pci_legacy_dev virtio_pci_modern_dev virtio_pci virtio_blk failover net_failover
     virtio_net crc32c_generic libcrc32c xfs crc16 mbcache jbd2 ext4"""
 DISKS = {"ext4": "vda", "xfs": "vdb"}
-RUNTIMES = {"ext4": "ring", "xfs": "epoll"}
+DEFAULT_RUNTIMES = {"6.1": "ring", "5.10": "epoll"}
 END = "end of command, status"
 INIT = f"""#!/bin/busybox sh
 /bin/busybox --install -s /bin
 mount -t proc proc /proc; mount -t sysfs sys /sys; mount -t devtmpfs dev /dev
-for module in {" ".join(MODULES.split())}; do insmod /modules/$module.ko || exit; done
+for module in {" ".join(MODULES.split())}; do [ ! -e /modules/$module.ko ] || insmod /modules/$module.ko || exit; done
 ip link set lo up; ip link set eth0 up; ip address add 10.0.2.15/24 dev eth0
 stty -echo -onlcr
 echo "{END} 0"
@@ -59,7 +59,9 @@ def make_initramfs(work, binary, kernel):
         (root / library[1:]).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(library, root / library[1:])
     for module in MODULES.split():
-        shutil.copy(kernel / f"{module}.ko", root / "modules")
+        # In Linux 5.10 these are parts of virtio_pci.
+        if not module.endswith("_dev") or (kernel / f"{module}.ko").exists():
+            shutil.copy(kernel / f"{module}.ko", root / "modules")
     (root / "etc/passwd").write_text("root:x:0:0::/:/bin/sh\ncorelog:x:999:999::/:/bin/sh\n")
     (root / "etc/group").write_text("root:x:0:\ncorelog:x:999:\n")
     (root / "init").write_text(INIT)
@@ -126,8 +128,8 @@ class Node:
             "corelog.shards=2",
             "corelog.admin.listener=127.0.0.1:9404",
         ]
-        # io_uring must be the default on this kernel.
-        settings += ["corelog.runtime=epoll"] if runtime == "epoll" else []
+        # On ext4 the node must choose the runtime by itself.
+        settings += ["corelog.runtime=epoll"] if filesystem == "xfs" else []
         guest.run(f"mkdir {self.home} && chown corelog {self.home}")
         guest.run(f"printf '%s\\n' {' '.join(settings)} > {self.home}/server.properties")
         self.run("corelog storage format --standalone -t MkU3OEVBNTcwNTJENDM2Qk -c server.properties")
@@ -220,11 +222,11 @@ def check_node(guest, node, filesystem):
 def check(guest):
     guest.read_result("the boot")
     release = guest.run("uname -rv")
-    assert release.startswith("6.1."), release
+    runtimes = {"ext4": DEFAULT_RUNTIMES[".".join(release.split(".")[:2])], "xfs": "epoll"}
     passed(f"Linux {release}")
     for filesystem, disk in DISKS.items():
         guest.run(f"mount -t {filesystem} /dev/{disk} /{filesystem}")
-        node = Node(guest, filesystem, RUNTIMES[filesystem])
+        node = Node(guest, filesystem, runtimes[filesystem])
         try:
             check_node(guest, node, filesystem)
         except Exception:
