@@ -17,7 +17,7 @@ pub struct LastRun {
     /// is ahead of `time`, even by too little for a hold.
     pub held_seconds: u64,
     /// Whether a time server has put the clock ahead, and so the hardware clock too. It is stored as a `+`
-    /// before `held_seconds`, which 0.2.0 reads as a sign.
+    /// before `held_seconds`.
     pub is_server_ahead: bool,
 }
 

@@ -5,8 +5,7 @@
 //! round of writes: a broker that shows it shows those writes too. Expiry compares no clocks: a driver evicts
 //! another whose heartbeat it has seen unchanged for `EXPIRY_MS`.
 //!
-//! A decommission claims the lease even while a balance holds it, and the balance then releases it. A holder
-//! of 0.2.0 ignores that claim.
+//! A decommission claims the lease even while a balance holds it, and the balance then releases it.
 
 use super::admin::{Admin, Change};
 use super::record::{self, Entry, Record};
@@ -19,7 +18,7 @@ const RENEWAL_MS: u64 = 5_000;
 const CLAIM: u64 = 0;
 /// A claim skips the beats that a crashed driver of the same name may have written and a stale read lacks.
 const CLAIM_GAP: u64 = 1_000_000;
-/// Begins the name of a decommission's driver. It sorts first, so that its claim wins, also against 0.2.0.
+/// Begins the name of a decommission's driver. It sorts first, so that its claim wins.
 const URGENT: &str = "0-decommission-";
 /// Until then, a heartbeat that seems new may be an old one that a lagging broker shows late.
 const CATCH_UP_MS: u64 = 3_000;
