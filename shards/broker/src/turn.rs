@@ -44,15 +44,12 @@ pub fn run_pass<M: Machine>(
     debug_assert!(effects.list.is_empty() && effects.bytes.is_empty(), "the last pass has left effects");
     let mut laps = Laps::new(now.mono, clock);
     if let Some(event) = machine.first_event() {
-        events.insert(0, event);
+        handle(machine, now, event, effects, &mut laps);
+        // A shard's first image may be followed by the newest.
+        events.splice(..0, machine.first_event());
     }
     for event in events.drain(..) {
-        let worker = laps.worker_of(&event);
-        laps.begin(worker);
-        machine.handle(now, event, effects);
-        if let Some(worker) = worker {
-            laps.end(worker);
-        }
+        handle(machine, now, event, effects, &mut laps);
     }
     if machine.deadline() <= now.mono {
         laps.begin(Some(TIMERS));
@@ -63,4 +60,20 @@ pub fn run_pass<M: Machine>(
     let (pass, busiest) = laps.finish(now.mono);
     machine.on_pass_end(pass);
     (pass.to, busiest)
+}
+
+#[inline(always)]
+fn handle<M: Machine>(
+    machine: &mut M,
+    now: Now,
+    event: Event,
+    effects: &mut Effects,
+    laps: &mut Laps<impl FnMut() -> Mono>,
+) {
+    let worker = laps.worker_of(&event);
+    laps.begin(worker);
+    machine.handle(now, event, effects);
+    if let Some(worker) = worker {
+        laps.end(worker);
+    }
 }

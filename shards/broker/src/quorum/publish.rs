@@ -194,15 +194,13 @@ impl Quorum {
         // A NoOp record only advances the offset, which shard 0 reports in ApiVersions. The other shards
         // are not woken for it.
         let update = Arc::new(update);
-        let mut count = 1;
-        if !matches!(self.feed, Feed::Live) || !update.delta.is_empty() {
-            let newest = &self.identity.shared.metadata;
-            let number = newest.load().as_ref().map_or(1, |it| it.0 + 1);
-            newest.store(Some(Arc::new((number, Arc::clone(&update)))));
+        let (mut count, is_first) = (1, !matches!(self.feed, Feed::Live));
+        if is_first || !update.delta.is_empty() {
+            crate::node::newest::offer(&self.identity.shared.metadata, &update);
             count = self.identity.shards;
         }
         // The channel of a stuck shard would grow without a bound. It is woken when it runs again.
-        for to in (0..count).map(CoreId).filter(|to| !self.node.is_stuck(*to)) {
+        for to in (0..count).map(CoreId).filter(|to| is_first || !self.node.is_stuck(*to)) {
             effects.push(Effect::Mesh { to, message: Mesh::MetadataPublished(Arc::clone(&update)) });
         }
     }

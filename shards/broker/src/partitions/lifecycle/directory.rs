@@ -1,5 +1,5 @@
-//! The jobs that create a partition's directory or open an existing one. A directory that is not known to hold
-//! the partition's log is adopted, restored or set aside.
+//! The jobs that create a partition's directory or open an existing one. A directory that is not known to
+//! hold the partition's log is adopted, restored or set aside.
 
 use std::ffi::OsStr;
 use std::io::{self, ErrorKind};
