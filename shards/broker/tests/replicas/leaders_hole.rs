@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use metadata::records::Record;
 use protocol::BrokerId;
-use protocol::client::fetch::{FetchRequest, PartitionData, ReplicaState};
+use protocol::client::fetch::PartitionData;
 use sim::disk::Crash;
 use sim::rig::Rig;
 use sim::rig::records::partition_in;
