@@ -177,8 +177,8 @@ const PURE: &[&str] = &[
 /// The files of the pure crates that may name an atomic. The simulator never interleaves shards, so a
 /// protocol that orders several atomic steps needs a test in `tests/races`.
 const ATOMICS: &[&str] = &[
+    "shards/broker/src/api/fetch/reader.rs",
     "shards/broker/src/api/fetch/session.rs",
-    "shards/broker/src/api/fetch/stream.rs",
     "shards/broker/src/messages/idle.rs",
     "shards/broker/src/messages/meter.rs",
     "shards/broker/src/messages/mod.rs",

@@ -127,8 +127,8 @@ pub enum FileOp {
     Write { buffers: Vec<Bytes>, position: u64, done: usize },
     /// Appends to `buffer` until it holds `len` bytes; `position` is the file position of its first byte. A
     /// cached read does not block. With `conn`, the bytes go to that connection's output instead of the state
-    /// machine.
-    Read { buffer: Buffer, position: u64, len: usize, is_cached: bool, conn: Option<ConnId> },
+    /// machine. A read that `is_hinted` follows its [`hints`].
+    Read { buffer: Buffer, position: u64, len: usize, is_cached: bool, is_hinted: bool, conn: Option<ConnId> },
     /// Reads with direct I/O, which waits only for the disk.
     Direct(DirectRead),
     /// `fdatasync`.
@@ -139,6 +139,13 @@ pub enum FileOp {
     Allocate { from: u64, len: u64 },
     /// Opens or creates the file, always on a file thread.
     Open(Arc<dyn Disk>),
+}
+
+/// The ranges for `POSIX_FADV_WILLNEED` that send all of a read to the disk at once. Without them, a read
+/// whose first page another read is filling waits for that page, and only then requests its others.
+/// A hint ends at the device's request size, which may be 128 KiB, and skips the pages that are requested.
+fn hints(position: u64, len: usize) -> impl Iterator<Item = (u64, usize)> {
+    (0..len).step_by(128 << 10).map(move |skipped| (position + skipped as u64, len - skipped))
 }
 
 /// System call counts by kind.

@@ -14,6 +14,7 @@ pub mod direct;
 pub mod disk;
 pub mod gate;
 mod opens;
+mod page_cache;
 pub mod reads;
 pub mod stalls;
 pub mod timing;
@@ -167,10 +168,10 @@ impl Files {
     }
 
     /// Whether `sendfile` would find all of a range in memory.
-    pub fn is_cached(&mut self, file: &FileRef, position: u64, len: u32, is_recent: bool) -> bool {
+    pub fn is_cached(&self, file: &FileRef, position: u64, len: u32, is_recent: bool) -> bool {
         file.get_if_open().and_then(storage::File::raw_fd).is_some_and(|fd| match is_recent {
             true => !disk::is_evicted(file, fd, position, len as usize),
-            false => self.reads.direct.is_sendable(fd, position, len as usize),
+            false => direct::is_sendable(fd, position, len.into()),
         })
     }
 

@@ -31,6 +31,7 @@ const SHARDS_FLOORS: &[&str] = &[
     "net::connection_quotas net::rates",
     "backend mailbox",
     "files::disk files::direct files::closer files::gate files::uncached files::volume files::write_back",
+    "files::page_cache",
     "buffers reserve workers spsc memory",
     "sys clock",
     "cpus sync",

@@ -106,7 +106,10 @@ pub fn perform(task: &mut FileTask) -> io::Result<usize> {
             let count = gather(buffers, *done, usize::MAX, &mut slices);
             sys::file::pwritev(fd, &slices[..count], *position + *done as u64)
         }
-        FileOp::Read { buffer, position, len, .. } => {
+        FileOp::Read { buffer, position, len, is_hinted, .. } => {
+            for (from, len) in super::hints(*position, *len).filter(|_| *is_hinted) {
+                sys::file::advise(fd, from, len, libc::POSIX_FADV_WILLNEED);
+            }
             let have = buffer.bytes.len();
             sys::file::pread(fd, &mut buffer.bytes, *len - have, *position + have as u64)
         }

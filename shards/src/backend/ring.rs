@@ -76,13 +76,13 @@ impl std::fmt::Display for RingUnavailable {
             }
             Self::ByPolicy(libc::EACCES) => write!(
                 f,
-                "io_uring_setup is refused (errno {}), as SELinux, AppArmor or a seccomp profile does: \
+                "io_uring is refused (errno {}), as SELinux, AppArmor or a seccomp profile does: \
                  allow io_uring in that policy, {OR_EPOLL}",
                 libc::EACCES
             ),
             Self::ByPolicy(errno) => write!(
                 f,
-                "io_uring_setup is refused (errno {errno}), as the default seccomp profile of container engines does: \
+                "io_uring is refused (errno {errno}), as the default seccomp profile of container engines does: \
                  {ALLOW} there"
             ),
             Self::ByPolicyAndSysctl(value) => write!(
@@ -195,6 +195,7 @@ impl Ring {
         let ring = build(RingSize { submissions: 8, completions: 16 })?;
         let mut probe = io_uring::register::Probe::new();
         ring.submitter().register_probe(&mut probe).map_err(|error| RingUnavailable::from_errno(&error))?;
+        ring.submit().map_err(|error| RingUnavailable::from_errno(&error))?;
         let needed = [
             opcode::PollAdd::CODE,
             opcode::AsyncCancel::CODE,
@@ -234,6 +235,15 @@ impl Ring {
         };
         this.watch_bell();
         Ok(this)
+    }
+
+    /// Moves the kernel's workers off the CPU of a pinned shard. If that fails, they stay there.
+    pub fn set_worker_cpus(&self, cpus: impl Iterator<Item = usize>) {
+        // SAFETY: a zeroed set is empty.
+        let mut set = unsafe { std::mem::zeroed() };
+        // SAFETY: each CPU is below the size of the set.
+        cpus.filter(|cpu| *cpu < 1024).for_each(|cpu| unsafe { libc::CPU_SET(cpu, &mut set) });
+        let _ = self.ring.submitter().register_iowq_aff(&set);
     }
 
     fn push(&mut self, entry: squeue::Entry) {
@@ -413,6 +423,12 @@ impl Backend for Ring {
             || (self.reserve.takes_all && may_block)
         {
             return self.start_in_reserve(task);
+        }
+        if let FileOp::Read { position, len, is_hinted: true, .. } = task.op {
+            for (from, len) in super::hints(position, len) {
+                let hint = opcode::Fadvise::new(types::Fd(task.fd), len as _, libc::POSIX_FADV_WILLNEED);
+                self.push(hint.offset(from).build().flags(squeue::Flags::IO_HARDLINK).user_data(IGNORED));
+            }
         }
         let index = self.slot();
         let slot = &mut self.slots[index as usize];

@@ -18,9 +18,10 @@ use bytes::Bytes;
 use protocol::{Map, Mono};
 use storage::FileRef;
 
+use crate::files::page_cache::{Location, Mincore, locate, whole_pages};
 use crate::files::{closer, disk};
 use crate::sys::aligned_buffers::{ALIGNED_BUFFER_SIZE, AlignedBuffer, AlignedBuffers};
-use crate::sys::file::{self, cached, open_direct, read_direct};
+use crate::sys::file::{self, open_direct, read_direct};
 
 /// Direct reads begin and end at multiples of this, which suits every sector size. The kernel's pages may be
 /// larger.
@@ -117,26 +118,15 @@ impl DirectRead {
 }
 
 fn pages(position: u64, len: usize) -> (u64, usize) {
-    let begin = position - position % PAGE_SIZE;
-    (begin, (position + len as u64).next_multiple_of(PAGE_SIZE).saturating_sub(begin) as usize)
+    let (begin, size) = whole_pages(position, len as u64, PAGE_SIZE);
+    (begin, size as usize)
 }
 
-/// The start and length of a range in whole pages of the kernel.
-pub(super) fn cache_window(position: u64, len: u64, page_size: u64) -> (u64, u64) {
-    let begin = position - position % page_size;
-    (begin, (position + len).next_multiple_of(page_size) - begin)
-}
-
-/// Whether a range is cached.
-enum Location {
-    Cached,
-    /// The range is not fully cached. `end` is the file's length; `is_dirty` means that some pages are not
-    /// yet written back.
-    Disk {
-        end: u64,
-        is_dirty: bool,
-    },
-    Unknown,
+/// Whether `sendfile` can send an older range without waiting. Pages count as cached while the kernel is
+/// still reading them ahead.
+pub fn is_sendable(fd: i32, position: u64, len: u64) -> bool {
+    locate(fd, position, len + AHEAD_SIZE, Mincore::Never) == Location::Cached
+        && !file::would_block(fd, position + len.saturating_sub(1))
 }
 
 struct Opened {
@@ -159,8 +149,6 @@ pub struct Direct {
     suspended_until: Mono,
     used_at: Mono,
     next_expiry_at: Mono,
-    /// The kernel does not support `cachestat`.
-    lacks_cachestat: bool,
     /// The number of successful direct reads.
     pub count: u64,
 }
@@ -171,10 +159,10 @@ impl Direct {
         if pages(position, len).1 > ALIGNED_BUFFER_SIZE {
             return ReadMethod::Kernel;
         }
-        let end = match self.locate(fd, position, len as u64 + AHEAD_SIZE) {
+        let end = match locate(fd, position, len as u64 + AHEAD_SIZE, Mincore::Never) {
             Location::Cached => return ReadMethod::Cached,
-            Location::Disk { end, is_dirty: false } if now >= self.suspended_until => end,
-            Location::Disk { .. } | Location::Unknown => return ReadMethod::Kernel,
+            Location::Disk(Some(end)) if now >= self.suspended_until => end,
+            Location::Disk(_) => return ReadMethod::Kernel,
         };
         let key = Arc::as_ptr(file) as usize;
         if !self.opened.contains_key(&key) && self.opened.len() == FILES_MAX {
@@ -201,40 +189,6 @@ impl Direct {
             began: now,
             concurrency: self.in_flight,
         })
-    }
-
-    /// Whether a range is in the page cache, ignoring any part beyond the end of the file.
-    pub fn is_cached(&mut self, fd: i32, position: u64, len: usize) -> bool {
-        matches!(self.locate(fd, position, len as u64), Location::Cached)
-    }
-
-    /// Whether `sendfile` can send a range without waiting. Pages count as cached while the kernel is still
-    /// reading them ahead.
-    pub fn is_sendable(&mut self, fd: i32, position: u64, len: usize) -> bool {
-        self.is_cached(fd, position, len + AHEAD_SIZE as usize)
-            && !file::would_block(fd, position + (len as u64).saturating_sub(1))
-    }
-
-    fn locate(&mut self, fd: i32, position: u64, len: u64) -> Location {
-        if self.lacks_cachestat {
-            return Location::Unknown;
-        }
-        let page_size = file::page_size();
-        let (begin, window_len) = cache_window(position, len, page_size);
-        let Ok(cached) = cached(fd, begin, window_len) else {
-            self.lacks_cachestat = true;
-            return Location::Unknown;
-        };
-        if cached.all >= window_len {
-            return Location::Cached;
-        }
-        match file::size(fd) {
-            Ok(end) if cached.all >= end.next_multiple_of(page_size).saturating_sub(begin) => {
-                Location::Cached
-            }
-            Ok(end) => Location::Disk { end, is_dirty: cached.unwritten > 0 },
-            Err(_) => Location::Unknown,
-        }
     }
 
     /// The bytes read; `None` if the read must be retried through the page cache.
@@ -292,12 +246,5 @@ mod tests {
         assert_eq!(direct.suspended_until, Mono(0));
         (3_000..=4_000).for_each(|ms| direct.maybe_suspend(Mono(0).after_ms(ms), true));
         assert_eq!(direct.suspended_until, Mono(0).after_ms(4_000).after(BACKOFF));
-    }
-
-    #[test]
-    fn the_page_cache_window_is_aligned_to_any_page_size() {
-        assert_eq!(cache_window(69_632, 8192, 4096), (69_632, 8192));
-        assert_eq!(cache_window(69_632, 8192, 16_384), (65_536, 16_384));
-        assert_eq!(cache_window(126_976, 8192, 65_536), (65_536, 131_072));
     }
 }

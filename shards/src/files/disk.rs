@@ -23,9 +23,10 @@ use storage::jobs::disk::{self, StdDisk};
 use storage::{Disk, DiskSpace, File, FileRef, OpenMode};
 
 use crate::files::gate::{GRAIN_BYTES, Gate, Permit};
+use crate::files::page_cache::{Location, Mincore, locate};
+use crate::files::uncached;
 use crate::files::volume::{Access, LockUse, LockUsers, Volume};
 use crate::files::write_back::{Failures, OpenFile};
-use crate::files::{direct, uncached};
 use crate::reserve::Reserve;
 use crate::{clock, sys};
 
@@ -104,20 +105,14 @@ impl RealFile {
 
     /// The gate that large reads have to pass now. Without one, the kernel reads ahead.
     fn read_gate(&self) -> Option<&Arc<Gate>> {
-        let gates_reads = self.volume.as_ref()?.gates_reads;
-        self.gate.as_ref().filter(|gate| gates_reads && gate.applies(clock::mono()))
+        self.volume.as_ref().filter(|volume| volume.is_ext4 && volume.has_small_read_ahead)?;
+        self.gate.as_ref().filter(|gate| gate.applies(clock::mono()))
     }
 
     /// Whether a read of this range is known to reach the disk.
     fn reads_disk(&self, position: u64, len: usize) -> bool {
-        let (fd, page_size) = (self.file().as_raw_fd(), sys::file::page_size());
-        let (begin, size) = direct::cache_window(position, len as u64, page_size);
-        // The range may end a few bytes after the file.
-        let is_cached = match sys::file::cached(fd, begin, size) {
-            Ok(cached) => cached.all + page_size >= size,
-            Err(_) => sys::file::is_filled(fd, position, len as u64).unwrap_or(true),
-        };
-        self.is_direct || !is_cached
+        let fd = self.file().as_raw_fd();
+        self.is_direct || locate(fd, position, len as u64, Mincore::WithoutCachestat) != Location::Cached
     }
 
     /// Blocks until a background read may start, if it reaches the disk.
@@ -136,7 +131,8 @@ impl RealFile {
     /// The kernel's read-ahead bypasses the gate. Once begun, it goes on even after it has been turned off.
     fn set_read_ahead(&self, is_on: bool) {
         if self.reads_ahead.swap(is_on, Ordering::Relaxed) != is_on {
-            sys::file::set_read_ahead(self.file().as_raw_fd(), is_on);
+            let advice = if is_on { libc::POSIX_FADV_NORMAL } else { libc::POSIX_FADV_RANDOM };
+            sys::file::advise(self.file().as_raw_fd(), 0, 0, advice);
         }
     }
 
@@ -214,16 +210,9 @@ pub fn is_evicted(file: &FileRef, fd: i32, position: u64, len: usize) -> bool {
     if volume_of(file).is_some_and(|volume| !volume.uses_page_cache) {
         return false;
     }
-    let (begin, size) = direct::cache_window(position, len as u64, sys::file::page_size());
     let was_read_cold = real(file).is_some_and(|file| file.was_read_cold.load(Ordering::Relaxed));
-    if !was_read_cold && sys::file::cached(fd, begin, size).is_ok_and(|cached| cached.all >= size) {
-        return false;
-    }
-    match sys::file::is_filled(fd, position, len as u64) {
-        Ok(is_filled) => !is_filled,
-        // A seccomp filter may refuse both calls. The kernel evicts the oldest pages first.
-        Err(_) => sys::file::would_block(fd, position),
-    }
+    let mincore = if was_read_cold { Mincore::Always } else { Mincore::UnlessCached };
+    locate(fd, position, len as u64, mincore) != Location::Cached
 }
 
 /// Whether an inline append could wait for a cold read of the file, or for a disk that may hang.

@@ -24,6 +24,7 @@ use crate::buffers::{Budget, Buffers};
 use crate::files::direct::{Direct, ReadMethod};
 use crate::files::disk;
 use crate::files::gate::{self, Gate, Permit};
+use crate::files::page_cache::{Location, Mincore, locate};
 use crate::mailbox::Mailbox;
 
 /// A queued read.
@@ -43,7 +44,7 @@ pub struct Read {
 pub struct Reads {
     /// Read buffers, which do not count against the request budget.
     buffers: Buffers,
-    pub(super) direct: Direct,
+    direct: Direct,
     /// The devices take turns at being first, since they share `LARGE_PER_TURN_MAX`.
     queues: Vec<Queue>,
     queued_count: usize,
@@ -200,6 +201,7 @@ impl Reads {
     }
 
     fn start_one<B: Backend>(&mut self, read: Read, fd: i32, backend: &mut B) {
+        let is_cached = || locate(fd, read.position, read.len as u64, Mincore::Never) == Location::Cached;
         let way = match read.len > SMALL_SIZE_MAX {
             // This read replaces a `sendfile`.
             _ if read.conn.is_some() && disk::is_evicted(&read.file, fd, read.position, read.len) => {
@@ -207,7 +209,7 @@ impl Reads {
             }
             _ if read.conn.is_some() => ReadMethod::Cached,
             true => self.direct.way(&read.file, fd, read.position, read.len, backend.mono()),
-            false if self.direct.is_cached(fd, read.position, read.len) => ReadMethod::Cached,
+            false if is_cached() => ReadMethod::Cached,
             false => ReadMethod::Kernel,
         };
         match way {
@@ -221,11 +223,15 @@ impl Reads {
     }
 
     fn start_buffered<B: Backend>(&mut self, read: Read, fd: i32, is_cached: bool, backend: &mut B) {
-        let Read { token, conn, file, position, len, permit, .. } = read;
+        let Read { token, conn, file, position, len, is_bulk, permit } = read;
+        // A hint would end a large read-ahead, which a disk that seeks needs.
+        let may_hint = disk::volume_of(&file).is_some_and(|volume| volume.has_small_read_ahead);
+        let is_hinted = may_hint && is_bulk && !is_cached && len > SMALL_SIZE_MAX;
         // A log read includes the header of the next batch.
         let buffer_size = len.saturating_sub(HEADER_BYTES).next_power_of_two() + HEADER_BYTES;
         let buffer_size = buffer_size.clamp(SMALL_SIZE_MAX, INITIAL_BUFFER_SIZE_MAX);
-        let op = FileOp::Read { buffer: self.buffers.take(buffer_size), position, len, is_cached, conn };
+        let buffer = self.buffers.take(buffer_size);
+        let op = FileOp::Read { buffer, position, len, is_cached, is_hinted, conn };
         backend.start(FileTask::new(token, file, fd, op).with_permit(permit));
     }
 

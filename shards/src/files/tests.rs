@@ -110,15 +110,15 @@ struct Core {
 
 impl Core {
     fn new(name: &str, kind: u32) -> Self {
-        Self::on_devices(name, kind, false)
+        Self::on_devices(name, kind, |_| {})
     }
 
-    fn on_devices(name: &str, kind: u32, has_stable_writes: bool) -> Self {
+    fn on_devices(name: &str, kind: u32, configure: impl Fn(&mut Volume)) -> Self {
         let dir = std::env::temp_dir().join(format!("corelog-files-{name}-{}", std::process::id()));
         let volumes = [("a", 1), ("b", 2)].map(|(name, device)| {
             std::fs::create_dir_all(dir.join(name)).unwrap();
             let mut volume = Volume::new(&dir.join(name), device, kind);
-            volume.has_stable_writes = has_stable_writes;
+            configure(&mut volume);
             (dir.join(name), volume)
         });
         let disk = Arc::new(RealDisk::with_volumes(volumes));

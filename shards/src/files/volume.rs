@@ -37,7 +37,9 @@ pub struct Volume {
     /// Shared by the log dirs of the device.
     pub gate: Arc<Gate>,
     /// Only on ext4 do appends wait for the reads in the device's queue.
-    pub(super) gates_reads: bool,
+    pub(super) is_ext4: bool,
+    /// The kernel reads less ahead than a bulk reader has in flight.
+    pub(super) has_small_read_ahead: bool,
     is_xfs: bool,
     /// ZFS has a cache of its own.
     pub uses_page_cache: bool,
@@ -61,8 +63,8 @@ impl Volume {
     /// Takes the properties of the block device, given by its directory in sysfs.
     fn on_device(self, device: &Path) -> Self {
         let is_small = queue_setting(device, "read_ahead_kb").is_some_and(|kb| kb <= GATED_READ_AHEAD_KB_MAX);
-        let gates_reads = self.gates_reads && is_small;
-        Self { has_stable_writes: has_stable_writes(device).unwrap_or(true), gates_reads, ..self }
+        let has_stable_writes = has_stable_writes(device).unwrap_or(true);
+        Self { has_stable_writes, has_small_read_ahead: is_small, ..self }
     }
 
     pub fn new(dir: &Path, device: u64, kind: u32) -> Self {
@@ -72,7 +74,8 @@ impl Volume {
             dir: dir.to_owned(),
             device,
             gate: Arc::default(),
-            gates_reads: kind == EXT4,
+            is_ext4: kind == EXT4,
+            has_small_read_ahead: true,
             is_xfs: kind == XFS,
             uses_page_cache: kind != ZFS,
             has_stable_writes: false,
@@ -203,14 +206,14 @@ mod tests {
     }
 
     #[test]
-    fn reads_pass_the_gate_only_on_ext4_with_a_read_ahead_that_is_known_to_be_small() {
+    fn a_read_ahead_counts_as_small_only_if_it_is_known_to_be() {
         let disk = std::env::temp_dir().join(format!("corelog-ahead-{}", std::process::id()));
         ["queue", "sda1"].iter().for_each(|name| fs::create_dir_all(disk.join(name)).unwrap());
-        let gates_reads = |kind| Volume::new(&disk, 1, kind).on_device(&disk.join("sda1")).gates_reads;
-        assert!(!gates_reads(EXT4));
+        let is_small = || Volume::new(&disk, 1, EXT4).on_device(&disk.join("sda1")).has_small_read_ahead;
+        assert!(!is_small());
         for (kb, expected) in [("128\n", true), ("512\n", true), ("1024\n", false)] {
             fs::write(disk.join("queue/read_ahead_kb"), kb).unwrap();
-            assert_eq!([EXT4, XFS, ZFS].map(gates_reads), [expected, false, false], "{kb}");
+            assert_eq!(is_small(), expected, "{kb}");
         }
         fs::remove_dir_all(&disk).unwrap();
     }

@@ -122,12 +122,28 @@ impl Started {
         let result = sys::file::wait_for_write_back(self.own.as_raw_fd(), self.range.clone());
         match (result, &self.file.failures) {
             (Ok(()), _) => return self.was_dirty,
-            // A seccomp filter or a sandbox may lack the call.
-            (Err(error), _)
-                if matches!(error.raw_os_error(), Some(libc::ENOSYS | libc::EPERM | libc::EINTR)) => {}
+            (Err(error), _) if !is_write_error(&error) => {}
             (Err(error), Some(failures)) => failures.on_write_back_failed(&error, log),
             (Err(_), None) => {}
         }
         false
+    }
+}
+
+/// `sync_file_range` also fails if it is interrupted, or if a seccomp filter or a sandbox lacks the call.
+fn is_write_error(error: &io::Error) -> bool {
+    use libc::{EACCES, EINTR, EINVAL, ENOSYS, EOPNOTSUPP, EPERM};
+    !matches!(error.raw_os_error(), Some(EINTR | ENOSYS | EPERM | EACCES | EINVAL | EOPNOTSUPP))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unsupported_sync_file_range_is_not_a_write_error() {
+        let errors = [libc::ENOSYS, libc::EINVAL, libc::EOPNOTSUPP, libc::EIO, libc::ENOSPC, libc::EDQUOT];
+        let fails = errors.map(|errno| is_write_error(&io::Error::from_raw_os_error(errno)));
+        assert_eq!(fails, [false, false, false, true, true, true]);
     }
 }

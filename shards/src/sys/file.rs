@@ -65,12 +65,10 @@ pub fn open_direct(file: i32) -> io::Result<OwnedFd> {
     Ok(direct.into())
 }
 
-/// Whether a read that misses the page cache may also read the pages after it.
-pub fn set_read_ahead(file: i32, is_on: bool) {
+/// `posix_fadvise`. A `len` of 0 means the rest of the file.
+pub fn advise(file: i32, position: u64, len: usize, advice: i32) {
     // SAFETY: plain call without pointers.
-    unsafe {
-        libc::posix_fadvise(file, 0, 0, if is_on { libc::POSIX_FADV_NORMAL } else { libc::POSIX_FADV_RANDOM })
-    };
+    unsafe { libc::posix_fadvise(file, position as libc::off_t, len as libc::off_t, advice) };
 }
 
 /// Keeps reads of a file that was opened without status flags from updating its access time. With `relatime`

@@ -4,6 +4,7 @@
 
 use protocol::{ApiKey, BrokerId, Mono, PartitionIndex};
 
+use super::fetch::reader::ColdReader;
 use super::fetch::wait::Stage;
 use super::gather::Gather;
 use super::waiting::Wait;
@@ -49,14 +50,13 @@ impl Wait {
             }
             Self::Fetch(fetch) => {
                 is_reading = fetch.awaits_disk();
-                let mut entries = fetch.entries.iter();
-                let awaited = entries
-                    .find(|it| it.result.is_none() || it.cold.as_ref().is_some_and(|it| it.is_reading()));
-                trace.partition = awaited.and_then(|it| it.key).or(trace.partition);
+                let missing = fetch.entries.iter().find(|it| it.result.is_none()).and_then(|it| it.key);
+                let reading = fetch.reader.as_ref().and_then(ColdReader::awaited_partition);
+                trace.partition = missing.or(reading).or(trace.partition);
             }
             Self::Stream(stream) => {
-                is_reading = !stream.awaits_client();
-                trace.partition = stream.awaited_partition().or(trace.partition);
+                is_reading = stream.reader.unsent == 0;
+                trace.partition = stream.reader.awaited_partition().or(trace.partition);
             }
             _ => {}
         }
@@ -104,7 +104,7 @@ impl Wait {
             },
             Self::Window(..) => Some(Awaited::Requested),
             Self::Groups(_) | Self::ShareOffsets(_) => Some(Awaited::GroupCoordinator),
-            Self::Stream(stream) => stream.awaits_client().then_some(Awaited::Client),
+            Self::Stream(stream) => (stream.reader.unsent > 0).then_some(Awaited::Client),
             Self::Forward(_) | Self::ProducerId(_) => Some(Awaited::Controller),
             Self::Session(..) | Self::Alteration(..) | Self::Body(_) => None,
             Self::Subscription(..) | Self::Pushed(_) => None,

@@ -7,7 +7,8 @@ use bytes::{Bytes, BytesMut};
 use protocol::{EncodeError, ErrorCode, Map, Mono};
 
 use crate::api::alter_configs::{self, Alteration};
-use crate::api::fetch::stream::{self, ColdMemory, Stream};
+use crate::api::fetch::reader::ColdMemory;
+use crate::api::fetch::stream::{self, Stream};
 use crate::api::fetch::wait::{FetchEntry, FetchWait};
 use crate::api::forward::Forward;
 use crate::api::gather::{Finish, Gather};
@@ -170,7 +171,7 @@ impl Wait {
                 Some(Wake::Complete)
             }
             (Self::Stream(stream), Wake::Read(token, result)) => {
-                stream.on_read(token, &result).then_some(Wake::Complete)
+                stream.reader.on_read(token, &result).then_some(Wake::Complete)
             }
             (Self::Forward(forward), Wake::Due) => {
                 forward.retry_at.is_some_and(|at| at <= now).then_some(Wake::Due)

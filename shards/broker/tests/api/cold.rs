@@ -10,7 +10,7 @@ use crate::disk_faults::{LOG, fetch_from, with_topic};
 type Fetched = Sent<FetchResponse<'static>>;
 
 /// The largest read: a chunk and the header of the next batch.
-const READ_SIZE_MAX: u32 = (256 << 10) + 61;
+const READ_SIZE_MAX: u32 = (248 << 10) + 61;
 /// The largest read under memory pressure.
 const SHORT_READ_SIZE_MAX: u32 = (16 << 10) + 61;
 /// A shard's memory budget for cold reads on the simulated machine.
@@ -45,6 +45,41 @@ fn a_large_fetch_response_is_read_in_chunks_and_arrives_complete() {
     assert!(records(&mut rig, sent).as_deref() == Some(&log[..1 << 20]));
     let reads = &rig.seen().reads;
     assert!(reads.len() >= 4 && reads.iter().all(|size| *size <= READ_SIZE_MAX), "{reads:?}");
+}
+
+#[test]
+fn a_fetch_of_a_megabyte_requests_all_of_its_reads_before_one_has_completed() {
+    // The budget of one shard has room for a whole fetch.
+    let mut rig = cold();
+    rig.restart_with(1);
+    let sent = rig.send(11, &fetch_from(0, 1));
+    assert!(records(&mut rig, sent).is_some(), "the first batch is located");
+    rig.seen().reads.clear();
+    rig.hold().reads = true;
+    let sent = rig.send(11, &fetch_from(0, 1_000_000));
+    let requested = rig.seen().reads.clone();
+    assert_eq!(requested.iter().map(|size| size - 61).sum::<u32>(), 1_000_000, "{requested:?}");
+    rig.release();
+    assert_eq!(records(&mut rig, sent).map(|records| records.len()), Some(1_000_000));
+    assert_eq!(rig.seen().reads, requested);
+}
+
+#[test]
+fn corruption_in_the_first_piece_shortens_the_response_while_later_pieces_are_in_flight() {
+    let mut rig = cold();
+    let mut log = rig.read(LOG).expect("it is there");
+    let size = log.len() / 21;
+    log[3 * size + 70] ^= 0x40;
+    rig.write(LOG, &log);
+    // A leak of the dropped pieces would use up the budget.
+    for _ in 0..20 {
+        rig.seen().reads.clear();
+        let sent = send(&mut rig);
+        assert!(records(&mut rig, sent).as_deref() == Some(&log[..3 * size]));
+    }
+    let sent = rig.send(11, &fetch_from(4, 1 << 20));
+    assert!(records(&mut rig, sent).as_deref() == Some(&log[4 * size..]));
+    assert!(rig.seen().reads.contains(&READ_SIZE_MAX));
 }
 
 #[test]

@@ -89,7 +89,7 @@ fn frozen_log_dir_delays_no_append_to_another_unless_the_setting_allows_it() {
 #[test]
 fn append_to_a_device_with_stable_writes_leaves_the_core_beside_another_device() {
     for (offload, is_inline) in [(Offload::Unrefusable, false), (Offload::None, true)] {
-        let mut core = Core::on_devices("stable", XFS, true);
+        let mut core = Core::on_devices("stable", XFS, |volume| volume.has_stable_writes = true);
         core.disk.volumes().for_each(|volume| volume.can_refuse.store(true, Ordering::Relaxed));
         core.files.set_offload(offload);
         assert_eq!(core.append(&core.file("a/0"), 0, b"one"), is_inline);

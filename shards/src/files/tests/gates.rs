@@ -147,6 +147,24 @@ fn reads_that_skip_the_gate_keep_the_read_ahead_beside_a_producer() {
 }
 
 #[test]
+fn a_large_bulk_read_through_the_page_cache_is_hinted_unless_the_kernel_reads_far_ahead() {
+    for (is_small, is_bulk, len, expected) in [
+        (true, true, MIB, true),
+        (false, true, MIB, false),
+        (true, false, MIB, false),
+        (true, true, 4096, false),
+    ] {
+        let mut core = Core::on_devices("hints", XFS, |volume| volume.has_small_read_ahead = is_small);
+        // Direct I/O has no buffer for a mebibyte.
+        core.files.read(Token::NONE, sparse(&core, "a/0"), 100, len as u32, is_bulk);
+        assert_eq!(start_all(&mut core), 1);
+        assert!(
+            matches!(core.backend.started[0].op, FileOp::Read { is_hinted, .. } if is_hinted == expected)
+        );
+    }
+}
+
+#[test]
 fn background_work_reads_ahead_only_what_has_passed_the_gate() {
     let core = Core::new("gate-jobs", EXT4);
     watch(&core);

@@ -83,6 +83,7 @@ pub struct Hold {
     /// Sliced appends stop after this many slices.
     pub after_slice: Option<usize>,
     pub syncs: bool,
+    pub reads: bool,
     pub jobs: bool,
     /// Clients stop reading, so no response leaves the node.
     pub drains: bool,
@@ -199,7 +200,9 @@ impl RunningNode {
 
     /// Schedules a sync or read after the disk latency.
     pub(super) fn file_soon(&mut self, queue: &mut Queue, core: u16, op: FileOp) {
-        if self.hold.syncs && matches!(op, FileOp::Sync(..)) {
+        if (self.hold.syncs && matches!(op, FileOp::Sync(..)))
+            || (self.hold.reads && matches!(op, FileOp::Read(..)))
+        {
             self.held.push((core, op));
             return;
         }

@@ -248,7 +248,8 @@ impl Rig {
     pub fn release(&mut self) {
         let Stage { node, queue, .. } = &mut self.stage;
         let node = node.as_mut().expect("it runs");
-        node.hold = Hold { appends: false, syncs: false, drains: false, moves: false, ..node.hold };
+        node.hold =
+            Hold { appends: false, syncs: false, reads: false, drains: false, moves: false, ..node.hold };
         node.release(queue);
         self.settle();
     }

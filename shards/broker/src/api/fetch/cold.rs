@@ -14,13 +14,19 @@ use storage::checker::{Checker, CorruptBatch};
 use storage::lookup::Outcome;
 use storage::{FileRef, ReadRange, SegmentId};
 
-use super::stream::PIECE_SIZE;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::io::IoResult;
 
+/// A piece stays in a core's cache between being read, checked and sent. With the next batch header and at
+/// any alignment, its pages are at most 256 KiB, which is one operation of a cloud volume.
+/// Sends of 64 KiB a turn gave producers no lower p99, and `MSG_MORE` between pieces changed nothing.
+pub const PIECE_SIZE: u32 = 248 << 10;
+
 /// The progress of one partition's cold read.
 pub struct ColdRange {
+    /// The index of its entry in the fetch.
+    pub entry: usize,
     pub key: PartitionKey,
     pub segment: SegmentId,
     /// `None` for records from remote storage, which are in memory and checked.
@@ -34,7 +40,7 @@ pub struct ColdRange {
     checker: Checker,
     pieces: VecDeque<(Token, Piece)>,
     /// The range was shortened to end before a corrupt batch.
-    is_truncated: bool,
+    pub is_truncated: bool,
 }
 
 enum Piece {
@@ -48,15 +54,23 @@ enum Piece {
 
 impl ColdRange {
     #[must_use]
-    pub fn is_reading(&self) -> bool {
-        self.pieces.iter().any(|(_, piece)| matches!(piece, Piece::InFlight(_)))
+    pub fn reading_count(&self) -> u32 {
+        self.pieces.iter().filter(|(_, piece)| matches!(piece, Piece::InFlight(_))).count() as u32
     }
 
     /// Covers the first `len` bytes of the plan for fetch offset `from`. All its offsets are below `end`.
     #[must_use]
-    pub fn new(key: PartitionKey, plan: &ReadRange, len: u32, from: Offset, end: Offset) -> Box<Self> {
+    pub fn new(
+        entry: usize,
+        key: PartitionKey,
+        plan: &ReadRange,
+        len: u32,
+        from: Offset,
+        end: Offset,
+    ) -> Self {
         let end = end.min(Offset(plan.segment.base.0.saturating_add(plan.segment_span.into())));
-        Box::new(Self {
+        Self {
+            entry,
             key,
             segment: plan.segment,
             file: Some(FileRef::clone(&plan.file)),
@@ -68,17 +82,18 @@ impl ColdRange {
             checker: Checker::new(plan.position, from, end).in_segment(plan.segment.base),
             pieces: VecDeque::new(),
             is_truncated: false,
-        })
+        }
     }
 
     /// Records from remote storage.
     #[must_use]
-    pub fn in_memory(key: PartitionKey, batches: Bytes) -> Box<Self> {
+    pub fn in_memory(entry: usize, key: PartitionKey, batches: &Bytes) -> Self {
         let (end, size) = (batches.len() as u64, PIECE_SIZE as usize);
         // One send of a megabyte would hold up the shard's other connections.
         let pieces =
             batches.chunks(size).map(|piece| (Token::NONE, Piece::Checked(batches.slice_ref(piece))));
-        Box::new(Self {
+        Self {
+            entry,
             key,
             segment: SegmentId { base: Offset::NONE, copy: 0 },
             file: None,
@@ -90,7 +105,7 @@ impl ColdRange {
             checker: Checker::new(0, Offset::ZERO, Offset::ZERO),
             pieces: pieces.collect(),
             is_truncated: false,
-        })
+        }
     }
 
     #[must_use]
@@ -184,6 +199,7 @@ impl ColdRange {
             }
         };
         self.sent += bytes.len() as u64;
+        assert!(self.sent <= self.requested);
         Some(Ok(bytes))
     }
 
@@ -205,6 +221,7 @@ impl ColdRange {
             Some(Err(corrupt)) => {
                 self.is_truncated = true;
                 (self.requested, self.end) = (corrupt.position, corrupt.position);
+                self.pieces.clear();
                 bytes.slice(..(corrupt.position - begin) as usize)
             }
             None => Bytes::new(),
@@ -212,12 +229,6 @@ impl ColdRange {
         self.sent = begin;
         self.pieces.push_front((token, Piece::Checked(valid)));
         self.end > begin
-    }
-
-    /// Whether the range was shortened to end before a corrupt batch.
-    #[must_use]
-    pub fn is_truncated(&self) -> bool {
-        self.is_truncated
     }
 
     /// The positions of the whole, valid batches. Call it after the range has been sent.

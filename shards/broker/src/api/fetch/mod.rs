@@ -4,11 +4,11 @@
 //! ranges at the tail of a log.
 //!
 //! Header fields and file ranges are sent in order, recent ranges straight from the page cache. So is an
-//! older range whose CRCs were checked in this run, if the kernel confirms that it is cached. For a cold
-//! range, the first piece is read and its CRCs are checked before the response is encoded, and the
-//! partition's records end before a corrupt batch. If the first batch is corrupt, the owning shard measures
-//! the hole and plans again; `partitions/repair/reads.rs` says what a hole gives. The rest is read while the
-//! response is sent (`stream`). Records from remote storage arrive as bytes (`remote`).
+//! older range whose CRCs were checked in this run, if the kernel confirms that it is cached. One `reader`
+//! has all other ranges. Their first piece is checked before the response is encoded, and the partition's
+//! records end before a corrupt batch. If the first batch is corrupt, the owning shard measures the hole and
+//! plans again; `partitions/repair/reads.rs` says what a hole gives. The rest is checked while the response
+//! is sent (`stream`). Records from remote storage arrive as bytes (`remote`).
 //!
 //! Versions: 5 log start offset; 7 sessions (KIP-227); 9 leader epoch; 11 rack; 12 flexible, divergence; 13
 //! topic ids; 15 replica state; 16 node endpoints; 17 directory ids; 18 high watermark. A follower's fetch
@@ -21,6 +21,7 @@ pub mod followers;
 pub mod idle_cache;
 pub mod idle_partitions;
 pub mod pipeline;
+pub mod reader;
 mod remote;
 pub mod response;
 pub mod session;
@@ -35,6 +36,7 @@ use protocol::writers::{FetchPartitionEntry, FetchResponseWriter};
 use protocol::{BrokerEpoch, BrokerId, ErrorCode, Mono, Offset};
 
 use super::{Cx, Outcome};
+use crate::api::fetch::reader::ColdReader;
 use crate::api::fetch::session::{Opening, SessionCache};
 use crate::api::fetch::wait::{CorruptionState, FetchEntry, FetchWait, Stage};
 use crate::api::waiting::{Wait, Waiting};
@@ -183,7 +185,8 @@ fn on_follower_fetch(node: &Node, now: Mono, client: &Client, follower: BrokerId
 
 /// Resumes a fetch after a result or its timeout: responds, or keeps waiting.
 pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
-    if !fetch.is_due(cx.now.mono) {
+    // Once the byte budget is divided, a late result must not make the fetch wait again.
+    if fetch.stage == Stage::Waiting && !fetch.is_due(cx.now.mono) {
         return if fetch.is_from_follower() {
             followers::park(cx, fetch)
         } else {
@@ -202,29 +205,22 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
     }
     match fetch.stage {
         Stage::Waiting => {
-            let has_remote = fetch.share();
-            if has_remote && remote::read(cx, &mut fetch) {
+            if fetch.share() && remote::read(cx, &mut fetch) {
                 return proceed(cx, fetch);
             }
             if cx.node.quotas.are_set(QuotaKind::Fetch) && !fetch.is_from_follower() && !cx.client.is_follower
             {
                 charge(cx, &mut fetch);
             }
-            if has_remote {
-                remote::attach(&mut fetch);
-            }
             // Recent records may have been evicted, and a catch-up is paced only for its cold ranges.
-            if fetch.is_catch_up && cx.node.identity.dirs.iter().any(|dir| dir.budget.load().wait_ms > 0) {
-                let results = fetch.entries.iter_mut().flat_map(|entry| &mut entry.result);
-                let plans = results.filter(|result| result.tail.is_none()).flat_map(|it| &mut it.plan);
-                plans.for_each(|plan| plan.is_checked |= plan.resident);
-                check_cache_or_read(cx, &mut fetch);
-            } else if fetch.entries.iter().any(FetchEntry::is_cold) {
-                check_cache_or_read(cx, &mut fetch);
+            let is_paced =
+                fetch.is_catch_up && cx.node.identity.dirs.iter().any(|dir| dir.budget.load().wait_ms > 0);
+            if is_paced || fetch.entries.iter().any(FetchEntry::is_cold) {
+                check_cache_or_read(cx, &mut fetch, is_paced);
             }
         }
         Stage::CacheChecked => read_cold(cx, &mut fetch),
-        Stage::CheckingCache | Stage::Reading { .. } => {}
+        Stage::CheckingCache { .. } | Stage::Reading | Stage::Read => {}
     }
     if fetch.awaits_disk() {
         return cx.wait(Wait::Fetch(fetch));
@@ -268,8 +264,9 @@ pub fn abandon(
     drop_watches(turn.node, turn.partitions, sessions, request, &fetch, turn.effects);
     sessions.abandon(fetch.session, request);
     return_session(turn.node, sessions, fetch.session);
-    // The entries may hold read buffers, which must not stay allocated until the fetch is reused.
+    // Their buffers must not stay allocated until the fetch is reused.
     fetch.entries.clear();
+    fetch.reader = None;
     waiting.end_fetch(&mut turn.node.timers, request, fetch);
 }
 
@@ -429,8 +426,8 @@ fn charge(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 /// Checks whether the cold ranges whose CRCs are already verified are in the page cache. If there are no such
 /// ranges, starts the disk reads at once.
 #[inline(never)]
-fn check_cache_or_read(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
-    let plans = fetch.checked_plans().take(READS_MAX as usize);
+fn check_cache_or_read(cx: &mut Cx<'_>, fetch: &mut FetchWait, includes_recent: bool) {
+    let plans = fetch.checked_plans(includes_recent).take(READS_MAX as usize);
     let ranges = Vec::from_iter(plans.map(|(plan, len)| CheckedRange {
         file: plan.file.clone(),
         position: plan.position,
@@ -443,42 +440,29 @@ fn check_cache_or_read(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     let token = cx.node.token(Issuer::Request);
     cx.waiting.own(token, cx.request);
     cx.effects.push(Effect::CheckCache { token, ranges });
-    fetch.stage = Stage::CheckingCache;
+    fetch.stage = Stage::CheckingCache { includes_recent };
 }
 
-/// Starts the initial cold reads: one piece in total, across as many partitions as it covers. Corruption in
-/// that piece can still be reported in the response.
+/// Creates the reader of the cold ranges, and starts its reads.
 #[inline(never)]
 fn read_cold(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
-    let (mut left, mut in_flight) = (cx.waiting.cold.piece(0), 0);
-    let is_bulk = fetch.is_bulk();
-    for entry in &mut fetch.entries {
-        if left == 0 || in_flight == READS_MAX {
-            break;
-        }
-        let Some(mut range) = entry.result.as_ref().and_then(|result| entry.cold_range(result)) else {
-            continue;
-        };
-        let token = cx.node.token(Issuer::Request);
-        cx.waiting.own(token, cx.request);
-        let requested = range.request_next(token, left, is_bulk, cx.effects);
-        cx.waiting.cold.take(requested);
-        fetch.held += requested;
-        left -= requested;
-        entry.cold = Some(range);
-        in_flight += 1;
-    }
-    fetch.stage = Stage::Reading { in_flight };
+    let ranges = fetch.entries.iter().enumerate().filter_map(|(index, entry)| entry.cold_range(index));
+    let mut reader = ColdReader::new(ranges, fetch.is_bulk());
+    cx.waiting.cold.release(fetch.held);
+    cx.waiting.cold.take(reader.held());
+    reader.read_ahead(cx, READS_MAX);
+    fetch.stage = if reader.leading().next().is_some() { Stage::Reading } else { Stage::Read };
+    fetch.held = reader.held();
+    fetch.reader = Some(reader);
 }
 
 /// Reports corrupt batches to the owning shards, which plan again. The other cold ranges are reread too,
 /// because the byte budget is divided again.
 fn refetch_corrupt(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     cx.waiting.cold.release(std::mem::take(&mut fetch.held));
-    fetch.stage = Stage::Waiting;
+    (fetch.stage, fetch.reader) = (Stage::Waiting, None);
     for index in 0..fetch.entries.len() {
         let entry = &mut fetch.entries[index];
-        entry.cold = None;
         if entry.corruption != CorruptionState::Detected {
             continue;
         }

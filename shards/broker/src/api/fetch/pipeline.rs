@@ -196,7 +196,7 @@ pub(super) fn on_response(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> usize {
         }
         may_continue = false;
         if fetch.pipelining == Pipelining::On {
-            (entry.result, entry.cold, entry.granted) = (None, None, 0);
+            (entry.result, entry.granted) = (None, 0);
             session.iter_mut().for_each(|session| session.make_awake(entry.session_slot.index));
         }
     }

@@ -4,7 +4,6 @@
 //! partitions with a share of it are read in parallel, so nothing is read that the response cannot hold. The
 //! records count as cold bytes until they are sent.
 
-use super::cold::ColdRange;
 use super::send_query;
 use super::wait::FetchWait;
 use crate::api::Cx;
@@ -44,15 +43,4 @@ pub(super) fn read(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> bool {
     }
     fetch.is_reading_remote = has_started && fetch.missing > 0;
     has_started
-}
-
-/// Wraps each partition's remote records in a cold range.
-#[cold]
-pub(super) fn attach(fetch: &mut FetchWait) {
-    for entry in fetch.entries.iter_mut().filter(|entry| entry.granted > 0) {
-        if let Some((key, batches)) = entry.key.zip(entry.result.as_ref().and_then(|it| it.remote_records()))
-        {
-            entry.cold = Some(ColdRange::in_memory(key, batches.slice(..entry.granted as usize)));
-        }
-    }
 }

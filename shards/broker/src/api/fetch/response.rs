@@ -8,7 +8,6 @@ use protocol::wire::EncodeError;
 use protocol::writers::{FetchPartitionEntry, FetchResponseWriter};
 use protocol::{ErrorCode, Offset};
 
-use crate::api::fetch::cold::ColdRange;
 use crate::api::fetch::idle_partitions::may_redirect;
 use crate::api::fetch::pipeline;
 use crate::api::fetch::stream::{self, Source, Stream};
@@ -27,7 +26,7 @@ use crate::partitions::replication::throttle::Side;
 /// The record ranges of a response, each with its position among the header fields.
 struct Ranges<'a> {
     files: &'a mut Vec<(usize, FileRange)>,
-    cold: Vec<(usize, Box<ColdRange>)>,
+    cold: Vec<usize>,
     size: usize,
 }
 
@@ -48,6 +47,7 @@ pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
         );
     }
     update_session(cx, fetch);
+    let reader = fetch.reader.take().map(|reader| reader.retain(|index| fetch.entries[index].is_cold()));
     let from = reply::begin(&mut cx.effects.bytes, fetch.head);
     let out = &mut cx.effects.bytes;
     let mut ranges = Ranges { files: &mut cx.scratch.pieces, cold: Vec::new(), size: 0 };
@@ -62,16 +62,16 @@ pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
     if ranges.cold.is_empty() {
         return Outcome::Responded(from);
     }
+    let reader = reader.expect("cold ranges have a reader");
     let text = out.split_off(from);
     cx.trace.response_size = (text.len() + ranges.size) as u32;
     let files = ranges.files.drain(..).map(|(at, range)| (at - from, Source::File(range)));
-    let cold = ranges.cold.into_iter().map(|(at, range)| (at - from, Source::Cold(range)));
+    let cold = ranges.cold.into_iter().map(|at| (at - from, Source::Cold));
     let mut parts: VecDeque<(usize, Source)> = files.chain(cold).collect();
     parts.make_contiguous().sort_by_key(|(at, _)| *at);
-    let stream = Stream::new(fetch.head, text, parts, fetch.is_bulk());
     cx.waiting.cold.release(std::mem::take(&mut fetch.held));
-    cx.waiting.cold.take(stream.held());
-    stream::resume(cx, stream)
+    cx.waiting.cold.take(reader.held());
+    stream::resume(cx, Box::new(Stream { head: fetch.head, text, text_sent: 0, parts, reader }))
 }
 
 /// Records the results in the fetch session, and drops unchanged partitions from an incremental response.
@@ -217,7 +217,7 @@ fn put_entry(
     writer: &mut FetchResponseWriter,
     ranges: &mut Ranges<'_>,
     mut result: FetchResult,
-    entry: &mut FetchEntry,
+    entry: &FetchEntry,
     current_leader: LeaderIdAndEpoch,
     (start, end): (Offset, Option<Offset>),
 ) -> Result<(), EncodeError> {
@@ -228,11 +228,7 @@ fn put_entry(
         len: entry.granted,
         copy: result.tail.take().map(|tail| tail.slice(plan.position, entry.granted)),
     });
-    let cold = match hot {
-        Some(_) => None,
-        None => entry.cold.take().or_else(|| entry.cold_range(&result)).filter(|range| !range.is_empty()),
-    };
-    let len = cold.as_ref().map_or(0, |range| range.len()) + hot.as_ref().map_or(0, |range| range.len);
+    let len = entry.granted;
     let mut encoded = FetchPartitionEntry {
         partition_index: entry.partition,
         error_code: result.error.code(),
@@ -257,8 +253,8 @@ fn put_entry(
     ranges.size += len as usize;
     if let Some(range) = hot {
         ranges.files.push((at, range));
-    } else if let Some(range) = cold {
-        ranges.cold.push((at, range));
+    } else if len > 0 {
+        ranges.cold.push(at);
     }
     Ok(())
 }

@@ -16,6 +16,7 @@ use storage::ReadRange;
 use storage::batch::Header;
 
 use crate::api::fetch::cold::ColdRange;
+use crate::api::fetch::reader::ColdReader;
 use crate::api::gather::is_small;
 use crate::messages::fetch_session::{FetchPosition, Slot};
 use crate::messages::ids::{PartitionKey, Token};
@@ -45,8 +46,6 @@ pub struct FetchEntry {
     pub result: Option<FetchResult>,
     /// The bytes of the plan that fit the budget.
     pub granted: u32,
-    /// Set once the first read of a cold range has been issued.
-    pub cold: Option<Box<ColdRange>>,
     /// Tracks a cold range that starts with a corrupt batch.
     pub corruption: CorruptionState,
 }
@@ -65,11 +64,11 @@ impl FetchEntry {
         self.result.as_ref().is_some_and(|result| result.error == ErrorCode::InconsistentTopicId)
     }
 
-    /// Whether its records may have to be read from the disk.
+    /// Whether it has records that are remote, or may have to be read from the disk.
     #[must_use]
     pub fn is_cold(&self) -> bool {
         self.granted > 0
-            && self.result.as_ref().and_then(|it| it.plan.as_ref()).is_some_and(|plan| !plan.resident)
+            && self.result.as_ref().is_some_and(|it| it.plan.as_ref().is_none_or(|plan| !plan.resident))
     }
 
     /// Whether the result has a high watermark that the follower lacks. A follower's high watermark cannot
@@ -86,11 +85,16 @@ impl FetchEntry {
         (result.plan.as_ref()?.len == self.granted).then_some(result.end)
     }
 
-    /// The range to return, if it may not be in the page cache.
+    /// The records of a cold entry, which is at `index` in the fetch.
     #[must_use]
-    pub fn cold_range(&self, result: &FetchResult) -> Option<Box<ColdRange>> {
-        let plan = result.plan.as_ref().filter(|plan| self.granted > 0 && !plan.resident)?;
-        Some(ColdRange::new(self.key?, plan, self.granted, self.position.offset, result.end))
+    pub fn cold_range(&self, index: usize) -> Option<ColdRange> {
+        let (key, result) = self.key.zip(self.result.as_ref()).filter(|_| self.is_cold())?;
+        Some(match &result.plan {
+            Some(plan) => ColdRange::new(index, key, plan, self.granted, self.position.offset, result.end),
+            None => {
+                ColdRange::in_memory(index, key, &result.remote_records()?.slice(..self.granted as usize))
+            }
+        })
     }
 }
 
@@ -110,13 +114,14 @@ pub enum CorruptionState {
 pub enum Stage {
     /// For results and `min_bytes`. The byte budget is divided when it ends.
     Waiting,
-    /// For the kernel to tell which cold ranges are in the page cache.
-    CheckingCache,
-    CacheChecked,
-    /// For the first pieces of the cold ranges.
-    Reading {
-        in_flight: u32,
+    /// For the kernel to tell which [`FetchWait::checked_plans`] are in the page cache.
+    CheckingCache {
+        includes_recent: bool,
     },
+    CacheChecked,
+    /// For the first pieces of the reader's leading ranges.
+    Reading,
+    Read,
 }
 
 /// A fetch's part in pipelined replication (`pipeline`).
@@ -183,6 +188,8 @@ pub struct FetchWait {
     /// The bytes in the read plans of all results.
     pub planned_size: i64,
     pub stage: Stage,
+    /// Set from [`Stage::Reading`] on.
+    pub reader: Option<ColdReader>,
     /// The bytes that count against the cold read budget.
     pub held: u32,
     /// The memory of the fetch and its possible watches, in bytes; 0 for a small fetch.
@@ -224,6 +231,7 @@ impl FetchWait {
             missing: 0,
             planned_size: 0,
             stage: Stage::Waiting,
+            reader: None,
             held: 0,
             size: 0,
             absent_size: 0,
@@ -331,7 +339,6 @@ impl FetchWait {
             has_waiter: false,
             result: None,
             granted: 0,
-            cold: None,
             corruption: CorruptionState::None,
         });
     }
@@ -377,7 +384,7 @@ impl FetchWait {
     /// Whether a cold read or a check of the page cache is in flight.
     #[must_use]
     pub fn awaits_disk(&self) -> bool {
-        matches!(self.stage, Stage::CheckingCache | Stage::Reading { in_flight: 1.. })
+        matches!(self.stage, Stage::CheckingCache { .. } | Stage::Reading)
     }
 
     /// The index of the entry with this id.
@@ -419,33 +426,36 @@ impl FetchWait {
         }
     }
 
-    /// Stores an initial cold read, up to its first corrupt batch. Returns whether all reads are complete.
+    /// Stores a cold read. Returns whether that ends [`Stage::Reading`].
     pub fn on_read(&mut self, token: Token, result: &IoResult<Bytes>) -> bool {
-        let mut entries = self.entries.iter_mut();
-        let Some(entry) =
-            entries.find_map(|entry| entry.cold.as_mut()?.on_read(token, result).then_some(entry))
-        else {
+        let Some(reader) = self.reader.as_mut().filter(|_| self.stage == Stage::Reading) else {
             return false;
         };
-        if let Stage::Reading { in_flight } = &mut self.stage {
-            *in_flight -= 1;
+        reader.on_read(token, result);
+        if !reader.leading().all(|range| range.is_ready()) {
+            return false;
         }
-        if entry.cold.as_mut().is_some_and(|range| range.open()) {
-            entry.granted = entry.cold.as_ref().map_or(0, |range| range.len());
-        } else if entry.corruption == CorruptionState::Reported {
-            entry.result = Some(FetchResult::error(ErrorCode::KafkaStorageError));
-            entry.granted = 0;
-        } else {
-            entry.corruption = CorruptionState::Detected;
+        for range in reader.leading() {
+            let entry = &mut self.entries[range.entry];
+            if range.open() {
+                entry.granted = range.len();
+            } else if entry.corruption == CorruptionState::Reported {
+                entry.result = Some(FetchResult::error(ErrorCode::KafkaStorageError));
+                entry.granted = 0;
+            } else {
+                entry.corruption = CorruptionState::Detected;
+            }
         }
-        !self.awaits_disk()
+        self.stage = Stage::Read;
+        true
     }
 
-    /// The cold plans whose CRCs were checked in this run, each with its share of the byte budget.
-    pub fn checked_plans(&mut self) -> impl Iterator<Item = (&mut ReadRange, u32)> {
-        let entries = self.entries.iter_mut().filter(|entry| entry.granted > 0);
-        entries.filter_map(|entry| {
-            Some((entry.result.as_mut()?.plan.as_mut().filter(|plan| plan.is_checked)?, entry.granted))
+    /// The plans that need no read if they are in the page cache, each with its share of the byte budget.
+    pub fn checked_plans(&mut self, includes_recent: bool) -> impl Iterator<Item = (&mut ReadRange, u32)> {
+        self.entries.iter_mut().filter(|entry| entry.granted > 0).filter_map(move |entry| {
+            let result = entry.result.as_mut().filter(|result| result.tail.is_none())?;
+            let plan = result.plan.as_mut().filter(|it| it.is_checked || (includes_recent && it.resident))?;
+            Some((plan, entry.granted))
         })
     }
 
@@ -453,7 +463,8 @@ impl FetchWait {
     /// `sendfile`.
     #[cold]
     pub fn on_cache_checked(&mut self, cached: &[bool]) {
-        self.checked_plans().zip(cached).for_each(|((plan, _), is_cached)| plan.resident = *is_cached);
+        let plans = self.checked_plans(self.stage == Stage::CheckingCache { includes_recent: true });
+        plans.zip(cached).for_each(|((plan, _), is_cached)| plan.resident = *is_cached);
         self.stage = Stage::CacheChecked;
     }
 
