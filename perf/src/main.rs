@@ -10,8 +10,8 @@ use perf::measurements::cluster::{controllers, failover, network, replicated, re
 use perf::measurements::headline::{self, ROWS, Row, keyed, pages};
 use perf::measurements::side_by_side::{self, Comparison};
 use perf::measurements::{
-    compaction, console, cores, frozen, groups, growth, idle, manual, many, neighbours, planning, recovery,
-    runtimes, scrape, search, security, share, tiered, transactions,
+    compaction, console, cores, frozen, groups, growth, idle, lagging, manual, many, neighbours, planning,
+    recovery, runtimes, scrape, search, security, share, tiered, transactions,
 };
 use perf::rig::bare::replicated::{FETCHING_ON_LOOPBACK, Link};
 use perf::rig::baseline::{self, Baseline, Tuning};
@@ -54,6 +54,7 @@ fn main() -> ExitCode {
             "reset" => reset(&options),
             "trouble" => trouble(&options),
             "background" => background(&options),
+            "lagging" => lagging(&options),
             "balance" => balance(&options),
             "planning" => planning(&options),
             "controllers" => controllers(&options),
@@ -635,6 +636,16 @@ fn background(options: &Options<'_>) -> io::Result<()> {
         before: options.path("--baseline")?,
     };
     options.conclude(&run.setup, trouble::background::measure(&run))
+}
+
+fn lagging(options: &Options<'_>) -> io::Result<()> {
+    let run = lagging::Run {
+        setup: options.setup()?,
+        baseline: options.baseline_with(baseline::ALL_CORES, 120.0)?,
+        rounds: options.positive("--rounds", 3)?,
+        seconds: options.positive("--seconds", 4.0)?,
+    };
+    options.conclude(&run.setup, lagging::compare(&run))
 }
 
 fn balance(options: &Options<'_>) -> io::Result<()> {

@@ -15,6 +15,7 @@ use super::cluster::network::{ONE_MS, TEN_MS};
 use super::cluster::trouble;
 use super::cluster::trouble::results::duration;
 use super::headline::{Row, keyed, pages};
+use super::lagging;
 use crate::rig::pairing::{self, Pair};
 use crate::rig::results::{Results, median, number, sorted};
 use crate::rig::servers::KAFKA_VERSION;
@@ -65,6 +66,7 @@ const ON_XFS: &str = "throughput";
 const CPU: (&str, &str) = ("cpu_percent", " cores");
 const CPU_PER_GB: (&str, &str) = ("cpu_s_per_gb", " s/GB");
 const BYTES: (&str, &str) = ("mb_per_s", " MB/s");
+const READ: (&str, &str) = ("read_mb_per_s", " MB/s");
 const P50: (&str, &str) = ("p50_ms", " ms");
 const P99: (&str, &str) = ("p99_ms", " ms");
 
@@ -105,7 +107,7 @@ const README_ONLY: [Line; 3] = [
         ("ms", " ms"),
     ),
 ];
-const MANUAL_ONLY: [Line; 8] = [
+const MANUAL_ONLY: [Line; 10] = [
     line(
         "Median write latency with a round trip of 10 ms",
         "write latency",
@@ -128,7 +130,14 @@ const MANUAL_ONLY: [Line; 8] = [
         Headline(Row::Paced),
         P99,
     ),
-    line("Four consumers catch up from disk", "catching up", Headline(Row::Cold), ("read_mb_per_s", " MB/s")),
+    line("Four consumers catch up from a local disk", "the local disk", Headline(Row::Cold), READ),
+    line(
+        "One consumer catches up from a simulated volume of 300 MB/s and 2 ms, with a read-ahead of 128 KiB",
+        "the volume",
+        Report("lagging", lagging::ROWS[0].0),
+        READ,
+    ),
+    line("The same with a read-ahead of 8 MiB", "the volume", Report("lagging", lagging::ROWS[1].0), READ),
 ];
 
 /// Replaces the figures in the pages of a repository.

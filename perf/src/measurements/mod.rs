@@ -10,6 +10,7 @@ pub mod groups;
 pub mod growth;
 pub mod headline;
 pub mod idle;
+pub mod lagging;
 pub mod manual;
 pub mod many;
 pub mod neighbours;

@@ -144,6 +144,11 @@ impl Volume {
         self.shared.lock().limits = limits;
     }
 
+    /// Applies to the files that are opened from now on. It is 128 at first.
+    pub fn set_read_ahead(&self, kb: u64) -> io::Result<()> {
+        fs::write(self.block.join("queue/read_ahead_kb"), kb.to_string())
+    }
+
     /// Fails each write that contains `marker` with EIO, until the next call. A marker in a file's data
     /// spares the journal, whose failure would stop the whole file system.
     pub fn fail_writes(&self, marker: Option<&[u8]>) {

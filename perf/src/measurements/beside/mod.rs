@@ -286,7 +286,7 @@ pub(crate) fn measure_case(
 }
 
 /// Syncs all segments of a log directory and evicts them from the page cache.
-fn evict(data: &Path) -> io::Result<()> {
+pub(crate) fn evict(data: &Path) -> io::Result<()> {
     for partition in fs::read_dir(data)? {
         let partition = partition?.path();
         if !partition.is_dir() {
