@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-pub use topology::cpus::{Layout, NUMBERS_END, SHARDS_DEFAULT_MAX, SHARDS_MAX, Usable, list, parse};
+pub use topology::cpus::{Layout, NUMBERS_END, SHARDS_DEFAULT_MAX, SHARDS_MAX, Usable, is_own, list, parse};
 pub use topology::threads::ThreadCpus;
 
 /// The lowest CPU limit of the process's cgroup and its ancestors, under v2 or v1. A container usually has

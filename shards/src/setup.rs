@@ -241,7 +241,8 @@ impl std::fmt::Display for StartError {
             Self::Cpu(cpu, usable) => {
                 write!(
                     f,
-                    "corelog.cpus: CPU {cpu} is not usable; this process may use {}",
+                    "corelog.cpus: CPU {cpu} is not usable; this process may use {}. For isolated CPUs, \
+                     also set systemd's CPUAffinity=, or use taskset",
                     cpus::list(usable)
                 )
             }

@@ -100,7 +100,9 @@ pub fn usable() -> Usable {
     let cpus = usable_cpus();
     let siblings = cpus.iter().filter_map(|cpu| list(&format!("cpu{cpu}/topology/thread_siblings_list")));
     let siblings = siblings.filter(|threads| threads.len() > 1).collect();
-    let is_assigned = list("online").is_some_and(|online| online != cpus) && !is_pod_without_cpu_limit();
+    let isolated = list("isolated").unwrap_or_default();
+    let is_own = list("online").is_some_and(|online| cpus::is_own(&cpus, &online, &isolated));
+    let is_assigned = is_own && !is_pod_without_cpu_limit();
     let slowness = topology::sysfs::slowness(Path::new("/"), &cpus);
     Usable { cpus, time: cpu_count(), is_assigned, siblings, slowness }
 }

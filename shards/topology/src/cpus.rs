@@ -134,6 +134,12 @@ impl Layout {
     }
 }
 
+/// Whether a process has a CPU set of its own. With `isolcpus`, every process starts without those CPUs.
+#[must_use]
+pub fn is_own(cpus: &[usize], online: &[usize], isolated: &[usize]) -> bool {
+    cpus != online && !cpus.iter().eq(online.iter().filter(|cpu| !isolated.contains(cpu)))
+}
+
 /// Parses a Linux CPU list such as `0-3,8`. The result is sorted and has no duplicates.
 #[must_use]
 pub fn parse(text: &str) -> Option<Vec<usize>> {
@@ -178,6 +184,12 @@ pub fn mask(cpus: &[usize]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_cpus_that_isolcpus_leaves_are_not_a_cpu_set_of_the_node() {
+        let of = |cpus| is_own(&parse(cpus).unwrap(), &[0, 1, 2, 3], &[2, 3]);
+        assert_eq!(["0-3", "0-1", "2-3", "1-3", "0"].map(of), [false, false, true, true, true]);
+    }
 
     #[test]
     fn layout_depends_on_cpu_set_quota_and_config() {

@@ -186,10 +186,12 @@ fn read_ahead(host: &Host, mount: &Mount) -> Option<Finding> {
     let device = host.path(&format!("/sys/dev/block/{}", mount.device));
     let kb = queue_setting(&device, "read_ahead_kb").filter(|_| mount.kind == "ext4")?;
     let finding = Finding::ok("read-ahead", format!("{kb} KiB"));
-    let why = "Lagging consumers read faster with it, but they fill the disk's queue, and on ext4 producers then wait for up to hundreds of milliseconds.";
-    let change =
-        format!("use XFS; or run blockdev --setra 256 {} at every boot, and restart the node", mount.source);
-    Some(if kb > GATED_READ_AHEAD_KB_MAX { finding.warn(why, &change).optional() } else { finding })
+    let why = "With over 512 KiB, the default of a virtio disk from Linux 6.17 on, reads skip the disk's gate. Lagging consumers then fill its queue, and on ext4 producers wait for up to hundreds of milliseconds.";
+    let change = format!(
+        "use XFS; or, unless the disk spins, run blockdev --setra 256 {} at every boot, and restart the node",
+        mount.source
+    );
+    Some(if kb > GATED_READ_AHEAD_KB_MAX { finding.warn(why, &change) } else { finding })
 }
 
 /// Adds the whole disks below a block device: a partition's disk, or the members of a RAID or device mapper

@@ -33,7 +33,15 @@ pub fn check(host: &Host, node: &Node, disks: &BTreeSet<String>) -> Vec<Finding>
     if allowed.is_empty() || online.is_empty() {
         return [LAYOUT, INTERRUPTS].map(|check| Finding::skipped(check, "the CPU set is unknown")).into();
     }
-    let mut own = node.cpus.clone().unwrap_or(allowed);
+    let isolated =
+        host.read("/sys/devices/system/cpu/isolated").and_then(|it| cpus::parse(&it)).unwrap_or_default();
+    let mut own = node.cpus.clone().unwrap_or(allowed.clone());
+    if own.iter().any(|cpu| isolated.contains(cpu) && !allowed.contains(cpu)) {
+        return vec![Finding::ok(LAYOUT, format!("corelog.cpus is {}", list(&own))).warn(
+            "A node starts on isolated CPUs only if its process is given them.",
+            &format!("set CPUAffinity={} in its systemd unit", list(&own)),
+        )];
+    }
     if node.cpus.is_some() && own.iter().any(|cpu| !online.contains(cpu)) {
         return vec![Finding::ok(INTERRUPTS, format!("corelog.cpus is {}", list(&own))).fail(
             "A node does not start on CPUs that the host lacks.",
@@ -41,7 +49,7 @@ pub fn check(host: &Host, node: &Node, disks: &BTreeSet<String>) -> Vec<Finding>
         )];
     }
     own.retain(|cpu| online.contains(cpu));
-    let is_assigned = own != online && !node.is_pod_without_cpu_limit;
+    let is_assigned = cpus::is_own(&own, &online, &isolated) && !node.is_pod_without_cpu_limit;
     let usable = machine.usable(own.clone(), is_assigned);
     let is_pinned =
         Layout::of(&usable, node.shards, node.cpus.as_deref()).is_ok_and(|it| !it.pinned.is_empty());

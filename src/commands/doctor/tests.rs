@@ -314,9 +314,9 @@ fn xfs_with_lazytime_is_recommended_where_the_kernel_can_refuse_an_append() {
 }
 
 #[test]
-fn a_large_read_ahead_gets_optional_advice_only_on_ext4() {
+fn a_large_read_ahead_is_a_warning_only_on_ext4() {
     let fake = Fake::new("read-ahead");
-    for (kind, kb, has_advice) in [("ext4", "512", false), ("ext4", "4096", true), ("xfs", "4096", false)] {
+    for (kind, kb, has_advice) in [("ext4", "512", false), ("ext4", "8192", true), ("xfs", "4096", false)] {
         fake.mount(kind, "rw,noatime", "rw,lazytime");
         fake.write("/sys/block/md0/queue/read_ahead_kb", kb);
         assert_eq!(
@@ -324,7 +324,8 @@ fn a_large_read_ahead_gets_optional_advice_only_on_ext4() {
             has_advice,
             "{kind} {kb}"
         );
-        assert_eq!(fake.summary(), (String::new(), 0));
+        let expected = if has_advice { ("warning read-ahead".to_owned(), 2) } else { (String::new(), 0) };
+        assert_eq!(fake.summary(), expected);
     }
 }
 
@@ -371,6 +372,19 @@ fn settings_that_do_not_matter_on_this_host_are_not_reported() {
     assert!(fake.summary().0.ends_with("warning interrupts"), "a node has divided it among its threads");
     fake.node.is_pod_without_cpu_limit = true;
     assert!(fake.summary().0.ends_with("skipped interrupts"), "such a pod shares its CPU set");
+}
+
+#[test]
+fn isolated_cpus_in_corelog_cpus_need_a_cpu_affinity() {
+    let mut fake = Fake::new("isolated");
+    fake.write("/sys/devices/system/cpu/isolated", "6-7");
+    fake.write("/proc/self/status", "Cpus_allowed_list:\t0-5");
+    assert!(text(&fake.findings()).contains("set CPUAffinity=1-7 in its systemd unit"));
+    fake.node.cpus = None;
+    assert!(text(&fake.findings()).contains("shards are not pinned"));
+    fake.node.cpus = cpus("2-7");
+    fake.write("/proc/self/status", "Cpus_allowed_list:\t2-7");
+    assert!(!text(&fake.findings()).contains("CPUAffinity="));
 }
 
 #[test]
