@@ -373,6 +373,10 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
                 let takes_all = Some(core) != self.quorum && !setup.separate_devices().is_empty();
                 let reserve = Reserve { pools, takes_all, on_use: self.on_task_limit.clone() };
                 let ring = Ring::new(inputs.bell.clone(), self.ring, reserve);
+                if let (Ok(ring), Some(own)) = (&ring, setup.pinned.get(usize::from(core.0))) {
+                    // The kernel would shrink a set that has the shard's own CPU to that CPU.
+                    ring.set_worker_cpus(self.plan.cpus.jobs.iter().copied().filter(|cpu| cpu != own));
+                }
                 self.drive(ring.map_err(|why| StartError::Ring(runtime, why)), inputs, Loop::run);
             }
             Runtime::Epoll | Runtime::Glommio => {

@@ -3,11 +3,11 @@
 
 mod support;
 
-use shards::cpus;
+use shards::{Runtime, cpus};
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
-use support::{eventually, runtimes, start};
+use support::{eventually, has_ring, runtimes, start};
 
 static ONE_TEST: Mutex<()> = Mutex::new(());
 static IS_COUNTING: AtomicBool = AtomicBool::new(false);
@@ -116,6 +116,31 @@ fn thread_affinity_matches_the_cpu_layout() {
             let unpinned = ["jobs-long", "jobs-failover", "close", "compute-0", "compute-1"];
             unpinned.iter().all(|name| threads.contains(&((*name).to_owned(), all.clone())))
                 && expected.iter().all(|(name, cpu)| threads.contains(&((*name).to_owned(), vec![*cpu])))
+        });
+        node.stop();
+    }
+}
+
+#[test]
+fn io_uring_workers_do_not_run_on_the_cpu_of_their_pinned_shard() {
+    let _alone = ONE_TEST.lock().unwrap_or_else(PoisonError::into_inner);
+    let usable = allowed("self").expect("the kernel reports the affinity");
+    let (taken, other) = (usable[0], usable[usable.len() - 1]);
+    if !has_ring() {
+        return;
+    }
+    // `other` is a free CPU, and then the quorum's.
+    for quorum in [taken, other] {
+        let node = start(Runtime::Ring, 1, |setup| {
+            (setup.pinned, setup.quorum_cpus) = (vec![taken], vec![quorum]);
+            setup.others = vec![quorum, other];
+        });
+        let mut client = node.connect();
+        eventually("a sync has started a worker on the other CPU", || {
+            client.call(b'S', &[]);
+            let mut workers =
+                threads().into_iter().filter(|(name, _)| name.starts_with("iou-wrk")).peekable();
+            workers.peek().is_some() && workers.all(|(_, cpus)| cpus == [other])
         });
         node.stop();
     }

@@ -360,7 +360,10 @@ impl Machine for TestMachine {
             Event::InputClosed { conn } => effects.push(Effect::Close { conn }),
             Event::Closed { conn } => assert!(self.open.remove(&conn), "closed without being open"),
             Event::Stop if self.ignores_stop => {}
-            Event::ListenerAdded { .. } | Event::Security(_) | Event::Certified { .. } => {}
+            Event::ListenerAdded { .. }
+            | Event::Security(_)
+            | Event::Certified { .. }
+            | Event::TimedJob(..) => {}
             Event::Moved { .. } | Event::Load { .. } | Event::Waited { .. } | Event::Retransmitted { .. } => {
             }
             Event::Stop => effects.push(Effect::Stopped),

@@ -98,14 +98,18 @@ fn any_number_of_shards_serves_on_either_backend() {
 
 #[test]
 fn runtime_falls_back_to_epoll_without_io_uring() {
-    let mut node = Node::format("seccomp", &[]);
-    node.start_with(seccomp::without_io_uring);
-    node.wait_until_it_serves();
-    assert!(node.stop().success());
-    let log = node.log();
-    let reported: Vec<&str> = log.lines().filter(|l| l.contains("io_uring")).collect();
-    assert_eq!(reported.len(), 1, "{log}");
-    assert!(reported[0].contains("epoll"), "{}", reported[0]);
+    let without_enter =
+        |command: &mut _| seccomp::without_call(command, libc::SYS_io_uring_enter, libc::EPERM);
+    for filter in [seccomp::without_io_uring, without_enter] {
+        let mut node = Node::format("seccomp", &[]);
+        node.start_with(filter);
+        node.wait_until_it_serves();
+        assert!(node.stop().success());
+        let log = node.log();
+        let reported: Vec<&str> = log.lines().filter(|l| l.contains("io_uring")).collect();
+        assert_eq!(reported.len(), 1, "{log}");
+        assert!(reported[0].contains("epoll"), "{}", reported[0]);
+    }
 }
 
 #[test]

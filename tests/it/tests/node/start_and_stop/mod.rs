@@ -195,7 +195,8 @@ fn unusable_cpu_in_corelog_cpus_fails_startup() {
     node.start();
     assert_eq!(node.wait().code(), Some(1));
     assert!(
-        node.log().contains("corelog.cpus: CPU 1022 is not usable; this process may use "),
+        node.log().contains("corelog.cpus: CPU 1022 is not usable; this process may use ")
+            && node.log().contains("CPUAffinity="),
         "{}",
         node.log()
     );
