@@ -44,6 +44,8 @@ pub struct Image {
     other_configs: SharedMap<Resource, Arc<ConfigMap>>,
     /// Client quotas.
     pub quotas: SharedMap<QuotaEntity, Arc<QuotaMap>>,
+    /// How many entities have a quota with this key; never 0.
+    quota_counts: SharedMap<String, usize>,
     /// The first unallocated producer id, or -1 before the first allocation.
     pub next_producer_id: ProducerId,
     /// Access control entries by id.
@@ -129,6 +131,7 @@ impl Image {
             topic_configs: SharedMap::new(),
             other_configs: SharedMap::new(),
             quotas: SharedMap::new(),
+            quota_counts: SharedMap::new(),
             next_producer_id: ProducerId::NONE,
             acls: SharedMap::new(),
             acl_index: AclIndex::default(),
@@ -141,6 +144,18 @@ impl Image {
     #[must_use]
     pub fn metadata_version(&self) -> MetadataVersion {
         self.features.metadata_version
+    }
+
+    /// Whether any entity has a quota with this key.
+    #[must_use]
+    pub fn has_quota(&self, key: &str) -> bool {
+        self.quota_counts.contains_key(key)
+    }
+
+    /// The quotas of the `ip` entities, without a scan of the others.
+    pub fn quotas_of_addresses(&self) -> impl Iterator<Item = (&QuotaEntity, &Arc<QuotaMap>)> {
+        let from = self.quotas.range_from(&QuotaEntity::new([("ip".to_owned(), None)]));
+        from.take_while(|(entity, _)| entity.get("ip").is_some())
     }
 
     // Topics.
@@ -402,6 +417,12 @@ impl Image {
     }
 
     fn set_quota(&mut self, entity: &QuotaEntity, key: &str, value: Option<f64>) {
+        let was_set = self.quotas.get(entity).is_some_and(|quotas| quotas.contains_key(key));
+        let count = self.quota_counts.get(key).copied().unwrap_or(0);
+        match count + usize::from(value.is_some()) - usize::from(was_set) {
+            0 => _ = self.quota_counts.remove(key),
+            count => _ = self.quota_counts.insert(key.to_owned(), count),
+        }
         set_in(&mut self.quotas, entity, || entity.clone(), key, value);
     }
 

@@ -1,12 +1,14 @@
 //! Topic configs: cross-key validation, and the typed values that partitions use.
 
+use std::collections::BTreeSet;
+
 use super::Props;
 use super::describe::topic_settings;
 use super::dynamic::Layers;
 use super::error::ConfigError;
 use super::keys;
-use super::settings::{Settings, typed_settings};
-use super::value::{Value, is_throttled_replica_list};
+use super::settings::{FromValue, Settings, typed_settings};
+use super::value::Value;
 use protocol::compress::Codec;
 use protocol::records::TimestampType;
 
@@ -24,10 +26,10 @@ typed_settings! {
         file_delete_delay_ms: i64 = "file.delete.delay.ms",
         flush_messages: i64 = "flush.messages",
         flush_ms: i64 = "flush.ms",
-        follower_replication_throttled_replicas: Vec<String> = "follower.replication.throttled.replicas",
+        follower_replication_throttled_replicas: ThrottledReplicas = "follower.replication.throttled.replicas",
         index_interval_bytes: i32 = "index.interval.bytes",
         internal_segment_bytes: Option<i32> = "internal.segment.bytes",
-        leader_replication_throttled_replicas: Vec<String> = "leader.replication.throttled.replicas",
+        leader_replication_throttled_replicas: ThrottledReplicas = "leader.replication.throttled.replicas",
         local_retention_bytes: i64 = "local.retention.bytes",
         local_retention_ms: i64 = "local.retention.ms",
         max_compaction_lag_ms: i64 = "max.compaction.lag.ms",
@@ -148,10 +150,41 @@ impl TopicConfig {
     }
 }
 
-/// Whether a list of throttled replicas includes this replica.
-pub fn is_throttled(replicas: &[String], partition: i32, broker: i32) -> bool {
-    debug_assert!(is_throttled_replica_list(replicas));
-    replicas.iter().any(|entry| entry == "*" || *entry == format!("{partition}:{broker}"))
+/// A parsed list of throttled replicas. It has up to one entry for each replica of the topic, and each
+/// partition looks itself up.
+#[derive(Clone, PartialEq, Debug)]
+pub enum ThrottledReplicas {
+    All,
+    /// Partition indexes and broker ids.
+    Listed(BTreeSet<(i32, i32)>),
+}
+
+impl ThrottledReplicas {
+    pub fn parse<'a>(entries: impl Iterator<Item = &'a str>) -> Self {
+        let mut listed = BTreeSet::new();
+        for entry in entries.map(str::trim) {
+            match entry.split_once(':') {
+                Some((partition, broker)) => listed.extend(partition.parse().ok().zip(broker.parse().ok())),
+                None if entry == "*" => return Self::All,
+                None => {}
+            }
+        }
+        Self::Listed(listed)
+    }
+
+    pub fn contains(&self, partition: i32, broker: i32) -> bool {
+        match self {
+            Self::All => true,
+            Self::Listed(listed) => listed.contains(&(partition, broker)),
+        }
+    }
+}
+
+impl FromValue for ThrottledReplicas {
+    fn from_value(value: Option<&Value>) -> Option<Self> {
+        let Value::List(entries) = value? else { return None };
+        Some(Self::parse(entries.iter().map(String::as_str)))
+    }
 }
 
 /// Validates a change of a topic's complete configs from `before` to `after`.

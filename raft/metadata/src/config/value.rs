@@ -187,7 +187,7 @@ fn check_list(
 
 /// Whether a list names replicas to throttle: `*` alone, or `partition:broker` pairs. Empty elements are
 /// allowed.
-pub fn is_throttled_replica_list(elements: &[String]) -> bool {
+fn is_throttled_replica_list(elements: &[String]) -> bool {
     let is_pair = |element: &str| {
         let number = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
         element.is_empty()

@@ -272,6 +272,11 @@ fn topic_configs_follow_source_precedence() {
     let codec = config.codec().unwrap();
     assert_eq!(config.codec_level(codec), Some(3));
     // A stored value that cannot be read counts as not set.
+    let lists = "leader.replication.throttled.replicas=0:1, 07:2,,9999999999:1|follower.replication.throttled.replicas=*";
+    let config = TopicConfig::resolve(&layers, &props(lists));
+    let leaders = &config.leader_replication_throttled_replicas;
+    assert_eq!([(0, 1), (7, 2), (1, 0)].map(|it| leaders.contains(it.0, it.1)), [true, true, false]);
+    assert!(config.follower_replication_throttled_replicas.contains(1, 0));
     let config = TopicConfig::resolve(&layers, &props("retention.ms=nonsense"));
     assert_eq!(config.retention_ms, 77);
     assert_eq!(TopicConfig::presets().retention_ms, 604_800_000);

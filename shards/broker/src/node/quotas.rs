@@ -144,8 +144,7 @@ impl Quotas {
         self.limits.clear();
         self.limits_size = 0;
         self.were_ever_set |= !image.quotas.is_empty();
-        self.are_set =
-            QuotaKind::ALL.map(|kind| image.quotas.values().any(|quotas| quotas.contains_key(kind.key())));
+        self.are_set = QuotaKind::ALL.map(|kind| image.has_quota(kind.key()));
     }
 
     /// Whether any client may be throttled.

@@ -25,7 +25,7 @@ pub fn reconfigure_io(before: &Arc<Layers>, node: &Node, delta: &Delta, effects:
         log_overridden_min_isr(before, node, effects);
     }
     if is_other || !delta.brokers.is_empty() || delta.quotas.iter().any(|entity| entity.get(IP).is_some()) {
-        let quotas = node.image.quotas.iter();
+        let quotas = node.image.quotas_of_addresses();
         let rates = quotas.filter_map(|(entity, quotas)| {
             let address = entity.get(IP)?.map(str::to_owned);
             Some((address, *quotas.get("connection_creation_rate")?))

@@ -1,6 +1,6 @@
 //! What a replica keeps of its partition's assignment, so that a request needs no lookup in the image.
 
-use metadata::config::topic::{TopicConfig, is_throttled};
+use metadata::config::topic::TopicConfig;
 use metadata::topics;
 use protocol::{BrokerId, PartitionIndex};
 
@@ -40,7 +40,7 @@ impl Assignment {
             adding_count: image.adding.len() as i32,
             min_isr_max: min_isr_max(image) as i32,
             is_reassigned: !image.adding.is_empty() || !image.removing.is_empty(),
-            is_throttled: is_throttled(throttled, index.0, own.0),
+            is_throttled: throttled.contains(index.0, own.0),
         }
     }
 }

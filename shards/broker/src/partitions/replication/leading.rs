@@ -3,7 +3,6 @@
 //!
 //! The ISR rules are in `isr`. `replicas` sends proposals to the controller.
 
-use metadata::config::topic::is_throttled;
 use metadata::image::Image;
 use protocol::{BrokerId, ErrorCode, Mono, Now, Offset};
 use raft::bugs;
@@ -166,7 +165,7 @@ impl Partition {
     /// Whether a follower's fetches count against a throttle on either side.
     pub(super) fn is_throttled_for(&self, follower: BrokerId) -> bool {
         let replicas = &self.config.follower_replication_throttled_replicas;
-        self.assignment.is_throttled || is_throttled(replicas, self.key.partition.0, follower.0)
+        self.assignment.is_throttled || replicas.contains(self.key.partition.0, follower.0)
     }
 
     /// Whether a follower's valid fetch needs [`Partitions::settle_follower`].
