@@ -121,6 +121,11 @@ pub fn group_converted(group: &str, from: &'static str, to: &'static str) -> Log
     event("group converted to another protocol", group).with("from", from).with("to", to)
 }
 
+pub fn upgrade_rejected(group: &str, reason: Option<&String>) -> LogEvent {
+    event("cannot upgrade the classic group; rejecting the KIP-848 member", group)
+        .maybe_with("reason", reason)
+}
+
 pub fn group_deleted(group: &str, offsets_count: usize) -> LogEvent {
     event("group deleted", group).with("offsets", offsets_count)
 }

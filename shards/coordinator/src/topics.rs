@@ -26,20 +26,18 @@ pub trait Topics {
     /// The metadata log offset of the last change to topics, partitions or racks. It is stored in records, so
     /// it must be stable across restarts.
     fn version(&self) -> u64;
-    /// Returns false only if no topic that the caller uses has changed its id, partition count or racks since
-    /// metadata version `version`.
-    fn may_have_changed(&self, version: u64, _is_used: &dyn Fn(&str) -> bool) -> bool {
-        version != self.version()
-    }
+    fn changes(&self) -> &TopicChanges;
 }
 
-/// The topics that have changed lately, for [`Topics::may_have_changed`].
+/// The topics that have changed lately in their id, partition count or racks.
 #[derive(Default)]
 pub struct TopicChanges {
     /// The metadata version and topic name of each change, oldest first.
     recent: VecDeque<(u64, String)>,
     /// `recent` has every change after this version.
     complete_after: u64,
+    /// The last version that created or deleted a topic.
+    pub names_version: u64,
 }
 
 impl TopicChanges {
@@ -60,10 +58,18 @@ impl TopicChanges {
         self.complete_after = version;
     }
 
+    /// The topics that have changed after this metadata version; `None` if any topic may have.
     #[must_use]
-    pub fn may_have_changed(&self, version: u64, is_used: &dyn Fn(&str) -> bool) -> bool {
-        let mut newer = self.recent.iter().rev().take_while(|(at, _)| *at > version);
-        version < self.complete_after || newer.any(|(_, name)| is_used(name))
+    pub fn since(&self, version: u64) -> Option<impl Iterator<Item = &str>> {
+        let newer = self.recent.iter().rev().take_while(move |(at, _)| *at > version);
+        (version >= self.complete_after).then(|| newer.map(|(_, name)| name.as_str()))
+    }
+
+    /// Returns false only if the caller has seen a metadata version, and no topic that it uses has changed
+    /// since.
+    #[must_use]
+    pub fn may_have_changed(&self, seen: Option<u64>, is_used: impl Fn(&str) -> bool) -> bool {
+        seen.and_then(|version| self.since(version)).is_none_or(|mut names| names.any(is_used))
     }
 }
 

@@ -12,6 +12,7 @@ use metadata::config::Props;
 use metadata::config::dynamic::Layers;
 use metadata::config::group::GroupConfig;
 use metadata::config::relations::assignor_names;
+use metadata::delta::TopicChange;
 use metadata::features::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION};
 use metadata::image::Image;
 use metadata::records::{Resource, ResourceKind};
@@ -73,6 +74,9 @@ impl View {
     /// Records the metadata changes that affect groups. Changes of leaders, ISRs and fencing do not; replica
     /// changes matter only because of their racks.
     fn record_changes(&mut self, published: &MetadataUpdate) {
+        if published.delta.topics.iter().any(|topic| topic.kind != TopicChange::Changed) {
+            self.changes.names_version = self.version;
+        }
         for broker in &published.delta.brokers {
             let [old, new] = [&broker.before, &broker.after].map(|it| it.as_ref()?.rack.as_ref());
             if old != new {
@@ -88,7 +92,7 @@ impl View {
                 }
                 _ => false,
             });
-            if !is_same || topic.partitions.is_empty() {
+            if !is_same || topic.kind != TopicChange::Changed {
                 self.changes.record(self.version, &topic.topic.name);
             }
         }
@@ -150,8 +154,8 @@ impl Topics for View {
         self.version
     }
 
-    fn may_have_changed(&self, version: u64, is_used: &dyn Fn(&str) -> bool) -> bool {
-        self.changes.may_have_changed(version, is_used)
+    fn changes(&self) -> &TopicChanges {
+        &self.changes
     }
 }
 

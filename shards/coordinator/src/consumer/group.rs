@@ -105,6 +105,11 @@ impl Group {
         self.topics.0.keys().map(String::as_str)
     }
 
+    /// Whether the topic is one of [`Self::subscribed_topics`].
+    pub(super) fn has_topic(&self, name: &str) -> bool {
+        self.topics.0.contains_key(name)
+    }
+
     /// The expressions that members have subscribed to.
     pub fn expressions(&self) -> impl ExactSizeIterator<Item = &str> {
         self.expressions.0.keys().map(String::as_str)

@@ -211,7 +211,8 @@ fn join_or_update(
                 name,
                 request.instance_id.as_deref(),
                 &request.member_id,
-            )?;
+            )
+            .inspect_err(|why| groups.log(events::upgrade_rejected(name, why.message.as_ref())))?;
             check_expression(&Group::default(), &id, request)?;
             was_rebalancing = upgrade.is_rebalancing;
             upgrade.carry_out(groups, world, name, out);

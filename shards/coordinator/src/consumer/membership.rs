@@ -97,9 +97,9 @@ fn metadata_hash(groups: &mut Groups, world: &World<'_>, name: &str) -> i64 {
 
 /// Bumps the group epoch if there is a cause or the metadata hash has changed.
 pub fn maybe_bump(groups: &mut Groups, world: &World<'_>, name: &str, cause: Option<Cause>) {
-    let version = world.topics.version();
+    let seen = group_mut(groups, name).seen_topics.replace(world.topics.version());
     let group = group(groups, name);
-    if cause.is_none() && group.seen_topics == Some(version) {
+    if cause.is_none() && !world.topics.changes().may_have_changed(seen, |topic| group.has_topic(topic)) {
         return;
     }
     let epoch = group.epoch();
@@ -114,7 +114,6 @@ pub fn maybe_bump(groups: &mut Groups, world: &World<'_>, name: &str, cause: Opt
     if has_partition_metadata {
         groups.put(member::partition_metadata_tombstone(name));
     }
-    group_mut(groups, name).seen_topics = Some(version);
 }
 
 fn bump(groups: &mut Groups, world: &World<'_>, name: &str, (epoch, hash): (i32, i64), cause: &Cause) {
@@ -324,9 +323,9 @@ pub fn last_match(groups: &Groups, name: &str) -> LastMatch {
     }
 }
 
-/// Starts a job to resolve the group's expressions if one is new, topics have changed, or the refresh
-/// interval has passed. A changed result bumps the epoch ([`matched`]). As in Kafka, the result applies to
-/// the whole group, with the ACLs of the member that triggered it.
+/// Starts a job to resolve the group's expressions if one is new, a topic was created or deleted, or the
+/// refresh interval has passed. A changed result bumps the epoch ([`matched`]). As in Kafka, the result
+/// applies to the whole group, with the ACLs of the member that triggered it.
 pub fn maybe_match(
     groups: &mut Groups,
     world: &World<'_>,
@@ -349,7 +348,7 @@ pub fn maybe_match(
     let version = world.topics.version() as i64;
     let is_due = change.expression && !change.is_resolved
         || group.expressions().len() != last.expressions_count
-        || last.version < version
+        || last.version < world.topics.changes().names_version as i64
         || now > last.timestamp.saturating_add(world.settings.consumer_regex_refresh_interval_ms);
     if !is_due {
         return;

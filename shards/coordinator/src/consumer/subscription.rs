@@ -17,7 +17,7 @@ pub fn wanted(group: &Group, info: &MemberInfo, find: impl Fn(&str) -> Option<Uu
     names.filter_map(|name| find(name)).collect()
 }
 
-/// A cache of topic hashes for one version of the topic metadata.
+/// A cache of topic hashes, as of one version of the topic metadata.
 #[derive(Default)]
 pub struct Hashes {
     version: u64,
@@ -28,8 +28,9 @@ impl Hashes {
     /// Kafka's metadata hash of the subscribed topics. It is stored in the group's record, so that topic
     /// changes are detected across a restart.
     pub fn of<'a>(&mut self, sorted_names: impl IntoIterator<Item = &'a str>, topics: &dyn Topics) -> i64 {
-        if self.version != topics.version() {
-            *self = Self { version: topics.version(), topics: Map::default() };
+        match topics.changes().since(std::mem::replace(&mut self.version, topics.version())) {
+            Some(changed) => changed.for_each(|name| _ = self.topics.remove(name)),
+            None => self.topics.clear(),
         }
         let mut bytes = Vec::new();
         for name in sorted_names {
@@ -75,9 +76,9 @@ fn put_text(bytes: &mut Vec<u8>, text: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::topics::Names;
+    use crate::topics::{Names, TopicChanges};
 
-    struct Racks(Vec<Vec<&'static str>>);
+    struct Racks(Vec<Vec<&'static str>>, TopicChanges);
 
     impl Topics for Racks {
         fn named(&self, _: &str) -> Option<Topic> {
@@ -99,6 +100,10 @@ mod tests {
         fn version(&self) -> u64 {
             0
         }
+
+        fn changes(&self) -> &TopicChanges {
+            &self.1
+        }
     }
 
     /// The expected hashes are those that Kafka computes.
@@ -109,7 +114,7 @@ mod tests {
             bytes[..8].copy_from_slice(&id.0.to_be_bytes());
             bytes[8..].copy_from_slice(&id.1.to_be_bytes());
             let topic = Topic { id: Uuid(bytes), name: name.to_owned(), partitions: racks.len() as i32 };
-            topic_hash(&topic, &Racks(racks))
+            topic_hash(&topic, &Racks(racks, TopicChanges::default()))
         };
         assert_eq!(hash((1, 2), "foo", vec![vec![], vec![]]), -5_159_372_484_819_424_185);
         let both = ["rack0", "rack1"];

@@ -31,6 +31,7 @@ use crate::groups;
 use crate::modern::{Counts, EPOCH_FIRST, Recorded, Roster, owned, replace};
 use crate::offsets::Access;
 use crate::record::Record;
+use crate::topics::Topics;
 
 /// A member's metadata, with its topics sorted and each once.
 pub type MemberInfo = ShareGroupMemberMetadataValue<'static>;
@@ -121,6 +122,11 @@ impl Group {
     /// The names of the subscribed topics, sorted.
     pub(super) fn subscribed_topics(&self) -> impl Iterator<Item = &str> {
         self.topics.0.keys().map(String::as_str)
+    }
+
+    /// Whether a subscribed topic may have changed after the metadata version `seen`.
+    pub(super) fn has_changed_topic(&self, topics: &dyn Topics, seen: Option<u64>) -> bool {
+        topics.changes().may_have_changed(seen, |name| self.topics.0.contains_key(name))
     }
 
     pub(super) fn member_fields(&self, id: &str) -> MemberFields {

@@ -229,8 +229,8 @@ fn metadata_hash(groups: &mut Groups, world: &World<'_>, name: &str) -> i64 {
 
 /// Why the group needs a new epoch although no member has changed.
 fn find_change(groups: &mut Groups, world: &World<'_>, name: &str) -> Option<&'static str> {
-    let version = Some(world.topics.version());
-    if std::mem::replace(&mut groups.known_mut::<Group>(name).seen_topics, version) != version
+    let seen = groups.known_mut::<Group>(name).seen_topics.replace(world.topics.version());
+    if groups.known::<Group>(name).has_changed_topic(world.topics, seen)
         && metadata_hash(groups, world, name) != groups.known::<Group>(name).metadata_hash()
     {
         return Some(events::TOPICS_CHANGED);

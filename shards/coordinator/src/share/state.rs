@@ -129,10 +129,11 @@ impl Operations {
 /// Starts to initialize the subscribed partitions that have no state.
 pub fn maybe_initialize(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
     let (group, version) = (groups.known::<Group>(name), Some(world.topics.version()));
-    if group.initialized_at == version
-        || group.retry_at > world.now.mono
-        || groups.share_operations.by_group.contains_key(name)
-    {
+    if !group.has_changed_topic(world.topics, group.initialized_at) {
+        groups.known_mut::<Group>(name).initialized_at = version;
+        return;
+    }
+    if group.retry_at > world.now.mono || groups.share_operations.by_group.contains_key(name) {
         return;
     }
     let mut partitions = group.partitions().clone();

@@ -1,7 +1,7 @@
 //! The partitions of each member's endpoint, for interactive queries.
 //!
-//! During a rebalance nearly every response lists all endpoints. So a member's entry is built once after its
-//! tasks have changed, and responses share it.
+//! During a rebalance nearly every response lists all endpoints. So a member's entry is encoded once after
+//! its tasks have changed, and responses only copy its bytes.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +14,8 @@ use super::tasks;
 use super::topology::Configured;
 use crate::modern::owned;
 
-pub type Entry = Arc<EndpointToPartitions<'static>>;
+/// An encoded `EndpointToPartitions`, which is the same in every version.
+pub type Entry = Arc<[u8]>;
 
 /// For each member with an endpoint, the partitions of source and repartition topics that its tasks read.
 pub(super) fn list(group: &mut Group, configured: &Configured) -> Vec<Entry> {
@@ -24,23 +25,6 @@ pub(super) fn list(group: &mut Group, configured: &Configured) -> Vec<Entry> {
     }
     group.endpoints = entries;
     group.endpoints.values().flatten().cloned().collect()
-}
-
-/// A copy for a response that borrows the names.
-pub(super) fn borrow(entry: &Entry) -> EndpointToPartitions<'_> {
-    let [active_partitions, standby_partitions] =
-        [&entry.active_partitions, &entry.standby_partitions].map(|topics| {
-            let topics = topics.iter();
-            topics
-                .map(|it| TopicPartition {
-                    topic: Cow::Borrowed(&*it.topic),
-                    partitions: it.partitions.clone(),
-                })
-                .collect()
-        });
-    let user_endpoint =
-        Endpoint { host: Cow::Borrowed(&*entry.user_endpoint.host), port: entry.user_endpoint.port };
-    EndpointToPartitions { user_endpoint, active_partitions, standby_partitions }
 }
 
 fn build(group: &Group, id: &str, configured: &Configured) -> Option<Entry> {
@@ -65,9 +49,12 @@ fn build(group: &Group, id: &str, configured: &Configured) -> Option<Entry> {
     };
     let endpoint = group.member(id)?.user_endpoint.as_ref()?;
     let [active, standby, _] = tasks::lists(group.current(id).assigned.keys(), |id, all| (id, all));
-    Some(Arc::new(EndpointToPartitions {
+    let entry = EndpointToPartitions {
         user_endpoint: Endpoint { host: endpoint.host.clone(), port: endpoint.port },
         active_partitions: partitions(active),
         standby_partitions: partitions(standby),
-    }))
+    };
+    let mut bytes = Vec::new();
+    entry.encode(&mut bytes, 0).ok()?;
+    Some(bytes.into())
 }

@@ -196,8 +196,7 @@ impl Group {
     /// `configured`, unless a topic of the topology may have changed since.
     pub(super) fn configured_for(&self, topics: &dyn Topics) -> Option<&Arc<Configured>> {
         let is_used = |name: &str| self.readers.contains_key(name) || self.changelogs.contains(name);
-        let version = self.seen_topics?;
-        self.configured.as_ref().filter(|_| !topics.may_have_changed(version, &is_used))
+        self.configured.as_ref().filter(|_| !topics.changes().may_have_changed(self.seen_topics, is_used))
     }
 
     pub(super) fn set_configured(&mut self, configured: &Arc<Configured>) {

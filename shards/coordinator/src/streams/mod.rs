@@ -32,6 +32,7 @@ use std::sync::Arc;
 
 use protocol::client::create_topics::CreatableTopic;
 use protocol::client::streams_group_heartbeat::{Status, StreamsGroupHeartbeatResponse};
+use protocol::wire::{EncodeError, put_length};
 
 pub use group::Group;
 
@@ -47,21 +48,22 @@ pub struct HeartbeatResult {
 }
 
 impl HeartbeatResult {
-    /// The response with its endpoints.
-    #[must_use]
-    pub fn full_response(&self) -> StreamsGroupHeartbeatResponse<'_> {
-        let endpoints = self.endpoints.as_ref().map(|all| all.iter().map(endpoints::borrow).collect());
-        StreamsGroupHeartbeatResponse { partitions_by_user_endpoint: endpoints, ..self.response.clone() }
+    /// Appends the response with its endpoints.
+    pub fn encode(&self, out: &mut Vec<u8>, version: i16) -> Result<(), EncodeError> {
+        self.response.encode(out, version)?;
+        let Some(endpoints) = &self.endpoints else { return Ok(()) };
+        // The response ends with a null list of endpoints, and without tagged fields.
+        assert!(out.ends_with(&[0, 0]));
+        out.truncate(out.len() - 2);
+        put_length(out, endpoints.len(), true)?;
+        endpoints.iter().for_each(|entry| out.extend_from_slice(entry));
+        out.push(0);
+        Ok(())
     }
 
-    /// Whether the number of endpoints and their partitions exceeds `count`.
     #[must_use]
-    pub fn has_more_entries_than(&self, count: usize) -> bool {
-        let mut sizes = self.endpoints.iter().flatten().flat_map(|it| {
-            let topics = it.active_partitions.iter().chain(&it.standby_partitions);
-            topics.map(|topic| topic.partitions.len()).chain([1])
-        });
-        sizes.try_fold(count, usize::checked_sub).is_none()
+    pub fn endpoints_size(&self) -> usize {
+        self.endpoints.iter().flatten().map(|entry| entry.len()).sum()
     }
 }
 

@@ -261,3 +261,12 @@ fn deleted_and_expired_groups_and_offsets_are_logged() {
         "#]],
     );
 }
+
+#[test]
+fn a_rejected_upgrade_to_kip_848_is_logged_with_its_cause() {
+    let mut host = Host::new(1);
+    host.settings.consumer_migration = coordinator::settings::Migration::Disabled;
+    host.run_all("a join g v=3 topics=t\nwait 3000\na sync g\nb beat g");
+    expect!["cannot upgrade the classic group; rejecting the KIP-848 member group=g reason=Cannot upgrade classic group g to consumer group because online upgrade is disabled."]
+        .assert_eq(host.logged.last().unwrap());
+}

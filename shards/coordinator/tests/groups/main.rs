@@ -6,6 +6,7 @@ mod consumer;
 mod log;
 mod mixed;
 mod offsets;
+mod other_topics;
 mod owners;
 mod records;
 mod recreated_topics;

@@ -138,10 +138,13 @@ pub struct AllTopics {
     made: BTreeMap<String, i32>,
     version: u64,
     changes: TopicChanges,
+    /// How often a topic was looked up by its name, or a partition's racks were.
+    pub lookups_count: std::cell::Cell<usize>,
 }
 
 impl Topics for AllTopics {
     fn named(&self, name: &str) -> Option<Topic> {
+        self.lookups_count.update(|count| count + 1);
         let mut id = [0; 16];
         for (byte, letter) in id.iter_mut().zip(name.bytes()) {
             *byte = letter;
@@ -161,6 +164,7 @@ impl Topics for AllTopics {
     }
 
     fn racks(&self, _: Uuid, _: i32) -> Vec<String> {
+        self.lookups_count.update(|count| count + 1);
         Vec::new()
     }
 
@@ -168,8 +172,8 @@ impl Topics for AllTopics {
         self.version
     }
 
-    fn may_have_changed(&self, version: u64, is_used: &dyn Fn(&str) -> bool) -> bool {
-        self.changes.may_have_changed(version, is_used)
+    fn changes(&self) -> &TopicChanges {
+        &self.changes
     }
 }
 
@@ -458,11 +462,15 @@ impl Host {
                 self.topics.made.insert(topic.name.clone(), 0);
                 self.topics.version += 1;
                 self.topics.changes.record(self.topics.version, &topic.name);
+                self.topics.changes.names_version = self.topics.version;
                 self.act(|groups, world, out| groups.on_topics_deleted(world, &[topic], out));
             }
             ["topic", name, count] => {
-                self.topics.made.insert(name.to_owned(), count.parse().expect("a number"));
+                let count = count.parse().expect("a number");
                 self.topics.version += 1;
+                if self.topics.made.insert(name.to_owned(), count).unwrap_or(0).min(count) == 0 {
+                    self.topics.changes.names_version = self.topics.version;
+                }
                 self.topics.changes.record(self.topics.version, name);
             }
             [name, verb, group, ref rest @ ..] => self.command(name, verb, group, rest),

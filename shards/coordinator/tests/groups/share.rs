@@ -119,6 +119,16 @@ fn a_partition_added_to_a_share_groups_topic_starts_at_zero() {
 }
 
 #[test]
+fn a_share_heartbeat_looks_up_no_topic_after_a_change_of_another_topic() {
+    let mut host = stable();
+    assert_eq!(beat(&mut host, "a", 3), Ok((3, None)));
+    host.run("topic other 1");
+    host.topics.lookups_count.set(0);
+    assert_eq!(beat(&mut host, "a", 3), Ok((3, None)));
+    assert_eq!(host.topics.lookups_count.get(), 0);
+}
+
+#[test]
 fn a_failed_or_interrupted_share_initialization_is_retried_in_a_higher_epoch() {
     let mut host = Host::new(1);
     beat(&mut host, "a", 0).unwrap();

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use coordinator::streams::HeartbeatResult;
 use coordinator::{Request, Response};
 use protocol::client::streams_group_heartbeat::{
-    CopartitionGroup, Endpoint, KeyValue, StreamsGroupHeartbeatRequest, Subtopology, TaskIds, TaskOffset,
-    TopicInfo, Topology,
+    CopartitionGroup, Endpoint, EndpointToPartitions, KeyValue, StreamsGroupHeartbeatRequest,
+    StreamsGroupHeartbeatResponse, Subtopology, TaskIds, TaskOffset, TopicInfo, Topology,
 };
 use protocol::{ErrorCode, Rng};
 
@@ -61,7 +61,12 @@ fn join(member: &'static str) -> Heartbeat {
 fn send(host: &mut Host, request: Heartbeat) -> HeartbeatResult {
     host.send_request("client", 1, Request::StreamsHeartbeat(Box::new(request)));
     let Some(Response::StreamsHeartbeat(result)) = host.responses.pop() else { panic!("no response") };
-    HeartbeatResult { response: result.full_response().into_owned(), ..*result }
+    let mut bytes = Vec::new();
+    result.encode(&mut bytes, 1).expect("it is valid");
+    let mut reader = protocol::Reader::new(&bytes);
+    let response = StreamsGroupHeartbeatResponse::decode(&mut reader, 1).expect("it is valid").into_owned();
+    assert_eq!(reader.remaining(), 0);
+    HeartbeatResult { response, ..*result }
 }
 
 /// The error; or the epoch, the active and standby tasks if the response has them, and the status codes.
@@ -508,7 +513,7 @@ fn a_topology_is_configured_again_only_after_a_change_of_its_own_topics() {
 }
 
 #[test]
-fn cached_endpoint_information_is_rebuilt_only_for_the_member_that_changed() {
+fn endpoint_information_is_encoded_again_only_for_the_member_that_changed() {
     let mut host = Host::new(1);
     let mut endpoints = |request: Heartbeat| {
         let user_endpoint = Some(Endpoint { host: request.member_id.clone(), port: 1 });
@@ -517,7 +522,8 @@ fn cached_endpoint_information_is_rebuilt_only_for_the_member_that_changed() {
     let (one, two) = (endpoints(join("a")), endpoints(join("b")));
     assert!(Arc::ptr_eq(&one[0], &two[0]));
     let revoked = endpoints(report("a", 2, &[0, 1], &[]));
-    assert_eq!(revoked[0].active_partitions[0].partitions, [0, 1]);
+    let entry = EndpointToPartitions::decode(&mut protocol::Reader::new(&revoked[0]), 1).unwrap();
+    assert_eq!(entry.active_partitions[0].partitions, [0, 1]);
     assert!(Arc::ptr_eq(&two[1], &revoked[1]));
     endpoints(report("b", -1, &[], &[]));
     assert_eq!(endpoints(report("a", 3, &[0, 1], &[])).len(), 1);

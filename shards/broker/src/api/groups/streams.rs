@@ -35,7 +35,7 @@ use super::administration::{Described, DescribedFields, ModernDescribe, describe
 use super::sliced::{self, Decode};
 use super::{Part, allows, allows_topic, dispatch_all};
 use crate::api::gather::Gather;
-use crate::api::{Cx, Outcome};
+use crate::api::{Cx, Outcome, encode};
 use crate::coordinators::has_streams_groups;
 use crate::messages::job::JobQueue;
 use crate::node::Node;
@@ -136,13 +136,14 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     {
         status.status_detail = format!("{}; {reason}", status.status_detail).into();
     }
-    if !result.has_more_entries_than(cx.node.identity.slices.response_entries_count) {
-        return cx.respond(result.full_response());
-    }
-    cx.node.metrics.deferred.responses += 1;
     cx.node.metrics.api(cx.head.key).record_error_code(result.response.error_code);
     result.response.throttle_time_ms = cx.client.throttle_ms();
-    cx.respond_from_job(JobQueue::Compute, move |_, out, version| result.full_response().encode(out, version))
+    // Copying 64 bytes costs about as much as encoding one entry of another response.
+    if result.endpoints_size() <= 64 * cx.node.identity.slices.response_entries_count {
+        return encode(&mut cx.effects.bytes, cx.head, |out, version| result.encode(out, version));
+    }
+    cx.node.metrics.deferred.responses += 1;
+    cx.respond_from_job(JobQueue::Compute, move |_, out, version| result.encode(out, version))
 }
 
 /// Starts creating the internal topics if the member is authorized to create all of them. Returns a status
