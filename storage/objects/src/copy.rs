@@ -9,7 +9,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::future::{Either, select};
@@ -53,6 +53,8 @@ pub struct Copier {
     pub quota: Quota,
     /// The upload quota of Aiven's plugin, which counts the uploaded bytes.
     pub upload_quota: Quota,
+    /// Held by the copy that waits for the quotas. The lock is fair, so throttled copies take turns.
+    pub turn: tokio::sync::Mutex<()>,
     pub metrics: Arc<Metrics>,
 }
 
@@ -310,18 +312,21 @@ impl LogParts<'_> {
     }
 
     async fn next_piece(&mut self) -> Outcome<Bytes> {
-        let Copier { quota, upload_quota, metrics, disk, charge_read, .. } = self.copier;
+        let Copier { quota, upload_quota, turn, metrics, disk, charge_read, .. } = self.copier;
+        let (position, len, chunk_size) =
+            (self.position, self.piece_len() as usize, self.chunk_size as usize);
         let throttle = async {
+            let queued_at = Instant::now();
+            let _turn = turn.lock().await;
+            add(&metrics.copy_throttle_ms, queued_at.elapsed().as_millis() as u64);
             while let Some(delay) = quota.delay().max(upload_quota.delay()) {
                 let delay = delay.min(QUOTA_RECHECK);
                 tokio::time::sleep(delay).await;
                 add(&metrics.copy_throttle_ms, delay.as_millis() as u64);
             }
+            quota.count(len);
         };
         self.cancel.or(throttle).await?;
-        let (position, len, chunk_size) =
-            (self.position, self.piece_len() as usize, self.chunk_size as usize);
-        quota.count(len);
         let delay = charge_read(self.copy.log.path(), len as u64);
         if !delay.is_zero() {
             self.cancel.or(tokio::time::sleep(delay)).await?;

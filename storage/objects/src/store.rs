@@ -241,6 +241,7 @@ impl Shared {
                 parts: Allowance::new(capacity / 4),
                 quota: Quota::new(limits.copy_bytes_per_second),
                 upload_quota: Quota::new(place.upload_bytes_per_second),
+                turn: tokio::sync::Mutex::default(),
                 metrics,
             },
             loader,

@@ -168,6 +168,21 @@ fn fetch_reads_partitions_in_parallel_and_only_those_that_fit_the_response() {
 }
 
 #[test]
+fn remote_records_later_in_a_response_do_not_hold_back_the_reads_of_local_ones() {
+    let mut rig = empty(2);
+    set(&mut rig, &[("internal.segment.bytes", "2000000"), ("max.message.bytes", "2000000")]);
+    (0..3).for_each(|_| rig.produce_sized("t", 0, 600_000));
+    (0..2).for_each(|_| rig.produce_sized("t", 1, 1_500_000));
+    rig.pass(2_000);
+    rig.restart();
+    rig.pass(2_000);
+    let mut request = of_partitions(&[0, 0], 8 << 20);
+    request.topics[0].partitions.iter_mut().for_each(|partition| partition.partition_max_bytes = 2 << 20);
+    assert_eq!(show(&rig.request_and_wait(11, &request)), "0 1 2|0");
+    assert_eq!(rig.bucket().reads.len(), 1);
+}
+
+#[test]
 fn fetch_from_a_slow_store_completes_without_records_after_remote_fetch_max_wait_ms() {
     let mut rig = offloaded(2);
     rig.bucket().faults.delay_ms = 5_000;
@@ -258,6 +273,28 @@ fn list_offsets_describes_both_tiers() {
     assert_eq!(listed(&mut rig, WALL_BEGIN), (7, -1), "the request's timeout is a second");
     let row = rig.request_and_wait(9, &list_offsets("t", 0, WALL_BEGIN + 5)).topics[0].partitions[0];
     assert_eq!((row.offset, row.timestamp, row.leader_epoch), (1, WALL_BEGIN + 10, 5));
+}
+
+#[test]
+fn list_offsets_finds_the_max_timestamp_in_remote_segments() {
+    let mut rig = empty(1);
+    [10, 90, 70, 20, 30, 70, 40].into_iter().for_each(|ms| _ = rig.produce("t", 0, WALL_BEGIN + ms));
+    rig.pass(2_000);
+    assert_eq!((starts(&mut rig), listed(&mut rig, -3)), ((0, 6), (0, 1)));
+    for (start, expected) in [(2, 2), (3, 5), (6, 6)] {
+        rig.request_and_wait(2, &delete_records::request("t", &[(0, start)]));
+        assert_eq!(listed(&mut rig, -3), (0, expected), "from {start}");
+    }
+}
+
+#[test]
+fn list_offsets_finds_the_max_timestamp_after_the_largest_of_a_remote_segment_is_deleted() {
+    let mut rig = empty(1);
+    set(&mut rig, &[("internal.segment.bytes", "240")]);
+    [90, 75, 80, 70, 10, 20, 40].into_iter().for_each(|ms| _ = rig.produce("t", 0, WALL_BEGIN + ms));
+    rig.pass(2_000);
+    rig.request_and_wait(2, &delete_records::request("t", &[(0, 1)]));
+    assert_eq!((starts(&mut rig), listed(&mut rig, -3)), ((1, 6), (0, 2)));
 }
 
 #[test]

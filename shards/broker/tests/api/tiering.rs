@@ -450,6 +450,17 @@ fn a_default_cleanup_policy_with_compaction_does_not_apply_to_a_tiered_topic() {
     assert_eq!((offsets_from(&mut rig, 0), local(&rig)), (Vec::from_iter(0..8), vec![7]));
 }
 
+/// Kafka deletes the remote segments.
+#[test]
+fn a_tiered_topic_with_an_empty_cleanup_policy_keeps_its_records_past_retention_ms() {
+    let mut rig = tiered(&[("cleanup.policy", ""), ("retention.ms", "30000"), ("local.retention.ms", "1")]);
+    rig.pass(60_000);
+    assert_eq!((log_start(&mut rig), offsets_from(&mut rig, 0)), (0, Vec::from_iter(0..5)));
+    alter(&mut rig, &[("cleanup.policy", "delete")]);
+    rig.pass(ROUNDS_MS);
+    assert_eq!(log_start(&mut rig), 5);
+}
+
 #[test]
 fn the_metadata_topic_is_not_compacted_even_by_its_own_config() {
     let mut rig = tiered(&[("local.retention.bytes", "1")]);

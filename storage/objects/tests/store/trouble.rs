@@ -103,6 +103,33 @@ fn throttled_segment_copy_is_cancelled_by_deletion_and_resumed_by_a_higher_quota
 }
 
 #[test]
+fn a_segment_copy_is_not_overtaken_by_later_ones_under_the_copy_quota() {
+    let folder = Scratch::new();
+    let rig = Rig::new(&(local(&folder) + "remote.log.manager.copy.max.bytes.per.second=1"));
+    let segments = [0, 1, 2, 3, 4].map(|number| Segment::new(number * 1000, 1000 << number, 100));
+    rig.copy(&segments[0]);
+    let throttled_ms = || rig.store.metrics().copy_throttle_ms.load(Relaxed);
+    let copies = Vec::from_iter(segments[1..].iter().map(|segment| {
+        let (before, copy) = (throttled_ms(), rig.submit(segment.copy()));
+        wait_until("the copy is throttled", || throttled_ms() > before + 200);
+        copy
+    }));
+    rig.store.set_limits(Limits {
+        copy_bytes_per_second: 20_000,
+        fetch_bytes_per_second: 1,
+        copies_count: 10,
+    });
+    // Each sum of the segments' sizes stands for one set of them.
+    let sizes = segments.each_ref().map(|segment| segment.log.len() as u64);
+    wait_until("all copies have had their turn", || {
+        let read = *rig.charged_bytes.lock().unwrap();
+        assert!((1..=5).any(|count| sizes[..count].iter().sum::<u64>() == read), "{read} of {sizes:?}");
+        read == sizes.iter().sum::<u64>()
+    });
+    assert!(copies.iter().all(|copy| matches!(copy.recv_timeout(DEADLINE), Ok(Ok(_)))));
+}
+
+#[test]
 fn copy_charges_each_byte_of_its_log_to_the_local_disk() {
     let (folder, segment) = (Scratch::new(), Segment::new(0, 3 << 19, 20_000));
     let rig = Rig::new(&local(&folder));

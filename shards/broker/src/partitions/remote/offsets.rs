@@ -1,6 +1,7 @@
 //! ListOffsets on a tiered partition: the offsets that describe the remote tier (KIP-1005, KIP-1023), and the
-//! search for a timestamp in remote segments (KIP-1075). As in Kafka, the largest timestamp is that of the
-//! local segments.
+//! search for a timestamp in remote segments (KIP-1075). MAX_TIMESTAMP first passes all remote segments, and
+//! then searches for their largest timestamp, unless the local log has a larger one. If that record was
+//! deleted, further rounds bisect the timestamps.
 
 use protocol::{ErrorCode, Now, Offset, Timestamp};
 use storage::remote::RemoteLog;
@@ -18,9 +19,16 @@ use crate::partitions::search::{self, Search, special};
 pub(super) const THROTTLE_BACKOFF_MS: i64 = 100;
 /// Segments whose largest timestamp is compared in one turn.
 const SLICE_COUNT: usize = 512;
+const NEWEST: Timestamp = Timestamp(i64::MAX);
 
 pub(super) struct RemoteSearch {
     pub query: OffsetQuery,
+    target: Timestamp,
+    /// No record that this round has passed is newer.
+    passed: Timestamp,
+    /// For MAX_TIMESTAMP: the best match, and a timestamp that no remote record exceeds.
+    best: Option<(Offset, Timestamp)>,
+    ceiling: Timestamp,
     /// All records before this offset are older than the target timestamp.
     cursor: Offset,
     /// The end of the offsets that belong to this log in the remote segment being searched.
@@ -59,12 +67,20 @@ impl RemoteReads {
                 Some(last) => Some(last.plus(1).max(start)),
                 None => Some(start).filter(|_| !has_remote),
             },
-            0.. if has_remote => {
+            time @ (0.. | special::MAX_TIMESTAMP) if has_remote => {
                 let timeout_ms = match query.timeout_ms {
                     1.. => i64::from(query.timeout_ms),
                     _ => node.layers.settings.read("remote.list.offsets.request.timeout.ms"),
                 };
-                let goal = Goal::Search(RemoteSearch { query, cursor: start, span_end: start });
+                let goal = Goal::Search(RemoteSearch {
+                    query,
+                    target: if time < 0 { NEWEST } else { query.timestamp },
+                    passed: Timestamp::NONE,
+                    best: None,
+                    ceiling: NEWEST,
+                    cursor: start,
+                    span_end: start,
+                });
                 let pending =
                     Pending { requester, key, deadline: now.mono.after_ms(timeout_ms), segment: None, goal };
                 return Self::start_remote(partitions, now, node, pending, effects);
@@ -100,21 +116,23 @@ impl RemoteSearch {
         if let Err(error) = partition.validate_list_offsets(&self.query) {
             return Step::Respond(list_offsets_error(error));
         }
-        let (log, timestamp) = (&partition.log, self.query.timestamp);
+        let (log, timestamp) = (&partition.log, self.target);
         match response {
             // The log start offset has passed the matching record meanwhile.
             Some(StoreResponse::Found(Some((offset, ..)))) if offset < log.log_start() => {}
             Some(StoreResponse::Found(Some((offset, found, _)))) if offset < self.span_end => {
-                return Step::Respond(search::if_visible(partition, self.query.end, offset, found));
+                self.best = Some((offset, found));
+                return self.end_round(partition);
             }
-            Some(_) => self.cursor = self.span_end,
+            Some(_) => (self.cursor, self.passed) = (self.span_end, Timestamp(timestamp.0 - 1)),
             None => {}
         }
         self.cursor = self.cursor.max(log.log_start());
         for _ in 0..SLICE_COUNT {
             let from = self.cursor;
             if from >= log.local_start() {
-                return Step::ContinueLocally;
+                self.ceiling = self.passed;
+                return self.end_round(partition);
             }
             self.cursor = match log.remote_span(remote, from) {
                 Some(span) if span.segment.max_timestamp >= timestamp => {
@@ -123,13 +141,32 @@ impl RemoteSearch {
                         StoreRequest::Search { segment: partition.stored(span.segment), timestamp, from };
                     return Step::Store(span.segment.id, request);
                 }
-                Some(span) => span.end,
+                Some(span) => {
+                    self.passed = self.passed.max(span.segment.max_timestamp);
+                    span.end
+                }
                 None => {
                     let mut bases = remote.finished_from(from).map(|segment| segment.base);
                     bases.find(|base| *base > from).unwrap_or(log.local_start())
                 }
             };
         }
+        Step::Pause(1)
+    }
+
+    fn end_round(&mut self, partition: &Partition) -> Step {
+        let is_max = self.query.timestamp.0 == special::MAX_TIMESTAMP;
+        let local = partition.log.max_timestamp().map_or(Timestamp(0), |(largest, _)| largest);
+        self.target = match self.best {
+            Some((offset, found)) if !is_max || found >= self.ceiling => {
+                return Step::Respond(search::if_visible(partition, self.query.end, offset, found));
+            }
+            Some((_, found)) => Timestamp((found.0 + 1).midpoint(self.ceiling.0)),
+            None if !is_max || self.ceiling < local => return Step::ContinueLocally,
+            None if self.target == NEWEST => self.ceiling,
+            None => local,
+        };
+        (self.passed, self.cursor) = (Timestamp::NONE, partition.log.log_start());
         Step::Pause(1)
     }
 }
