@@ -107,6 +107,10 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
         let _ =
             writeln!(report, "Cruise Control's reporter would be disabled:\n  {}", output::visible(&cause));
     }
+    let stores = secured.as_ref().map(|config| shards::Stores::check(config, &settings.https_listeners()));
+    if let Some(invalid) = stores.into_iter().flatten().find(|invalid| !invalid.is_empty()) {
+        let _ = writeln!(report, "Peers would reject a certificate:\n  {}", output::visible(&invalid));
+    }
     let count = settings.entries.len();
     let insecure = secured.err();
     if let Some(cause) = &insecure {

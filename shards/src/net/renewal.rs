@@ -8,6 +8,7 @@
 //! Invariants:
 //! - a listener always has stores that loaded; new ones that do not load are logged and leave the old ones in
 //!   use;
+//! - a key store whose certificates are valid is never replaced by one whose certificates are not;
 //! - a listener whose TLS or SASL settings cannot be used is not opened, and is retried;
 //! - the dynamic `ssl.client.auth`, trust store and CRLs apply from the start even if the key store does not
 //!   load; where they cannot, every client is rejected;
@@ -29,6 +30,7 @@ use metadata::config::sasl::SaslConfig;
 use metadata::config::static_config::StaticConfig;
 use tls::{Context, Settings};
 
+use super::stores::now_s;
 use super::stores::{HttpsListener, ListenerTls, Published, REMOTE_LOG_CLIENT, Resolve, SecuredListener};
 use crate::notice::Notify;
 use crate::sys::thread::lock;
@@ -64,6 +66,8 @@ struct Tracked {
     /// at startup that may override any setting of `server.properties`.
     opened_with: Option<Settings>,
     tried: Version,
+    /// When a rejected `tried` is loaded again: once it is valid, or the old one is not. In seconds since 1970.
+    reload_at_s: Option<i64>,
 }
 
 struct Usage {
@@ -105,7 +109,7 @@ pub fn run(renewal: &Mutex<Renewal>, configs: &Receiver<Arc<Layers>>) {
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return,
         }
-        renewal.tracked.iter().for_each(|tracked| tracked.tls.maybe_warn_of_crl_expiry());
+        renewal.tracked.iter().for_each(|tracked| tracked.tls.maybe_warn_of_expiry());
     }
 }
 
@@ -193,6 +197,10 @@ impl Renewal {
             let check = || {
                 let (settings, old) = (settings?, tracked.tls.context());
                 let new = tracked.usage.load(&settings)?;
+                let is_expired = new.validity_s != old.validity_s && *new.validity_s.end() < now_s();
+                if let Some(cause) = new.invalid_at(now_s()).filter(|_| is_expired) {
+                    return Err(cause.into());
+                }
                 old.check_replacement(&new)?;
                 let node = &self.file.node;
                 let is_inter_broker = node.is_broker && tracked.tls.name == node.inter_broker_listener;
@@ -220,7 +228,7 @@ impl Renewal {
     }
 
     fn is_stale(&self) -> bool {
-        self.has_failed() || self.tracked.iter().any(|it| version(it.settings(&self.props)) != it.tried)
+        self.has_failed() || self.tracked.iter().any(|it| it.is_stale(&version(it.settings(&self.props))))
     }
 
     fn has_failed(&self) -> bool {
@@ -360,7 +368,7 @@ impl Renewal {
         let tls =
             Arc::new(ListenerTls::new(usage.name(), context, is_between_nodes, Arc::clone(&self.notify)));
         let opened_with = self.is_dynamic.then_some(settings);
-        self.tracked.push(Tracked { tls: Arc::clone(&tls), usage, opened_with, tried });
+        self.tracked.push(Tracked { tls: Arc::clone(&tls), usage, opened_with, tried, reload_at_s: None });
         Ok(tls)
     }
 
@@ -406,13 +414,25 @@ impl Tracked {
         Ok(settings)
     }
 
+    fn is_stale(&self, current: &Version) -> bool {
+        *current != self.tried || self.reload_at_s.is_some_and(|at| at <= now_s())
+    }
+
     fn maybe_reload(&mut self, props: &Props, is_dynamic: bool) -> Result<(), String> {
         // The version is read before the files, so that a write during the load triggers another reload.
         let current = version(self.settings(props));
-        if current != self.tried {
-            self.tried = current;
+        if self.is_stale(&current) {
+            (self.tried, self.reload_at_s) = (current, None);
             let (settings, _) = self.tried.as_ref()?;
-            self.tls.replace(self.usage.load(settings).inspect_err(|_| self.keep_stores(settings))?);
+            let (old, now_s) = (self.tls.context(), now_s());
+            let new = self.usage.load(settings).inspect_err(|_| self.keep_stores(settings))?;
+            if let Some(cause) = new.invalid_at(now_s).filter(|_| old.validity_s.contains(&now_s)) {
+                let times = [*new.validity_s.start(), old.validity_s.end().saturating_add(1)];
+                self.reload_at_s = times.into_iter().filter(|at| *at > now_s).min();
+                self.keep_stores(settings);
+                return Err(cause.into());
+            }
+            self.tls.replace(new);
         }
         if let Ok((settings, _)) = &self.tried
             && is_dynamic

@@ -31,7 +31,7 @@ use crate::sys::thread::lock;
 const LOGGED_COUNT_MAX: u64 = 10;
 /// How long before a CRL expires the warnings start, and how often they repeat.
 const CRL_NOTICE_S: i64 = 24 * 3600;
-const CRL_WARNING_INTERVAL: Duration = Duration::from_secs(3600);
+const WARNING_INTERVAL: Duration = Duration::from_secs(3600);
 /// The client of `__remote_log_metadata` in logs and metrics, if it has its own stores.
 pub(super) const REMOTE_LOG_CLIENT: &str = "remote-log-metadata";
 
@@ -93,14 +93,17 @@ pub struct ListenerTls {
     is_between_nodes: bool,
     context: Mutex<Arc<Context>>,
     reasons: Mutex<Reasons>,
-    crl_warned_at: Mutex<Option<Instant>>,
+    warned_at: Mutex<Option<Instant>>,
     notify: Notify,
 }
 
 impl Stores {
-    /// Fails, with the listener, the key and the cause, if a store of this config cannot be used.
-    pub fn check(config: &StaticConfig, https: &[HttpsListener]) -> Result<(), String> {
-        Renewal::load(config, https, |_| Ok(()), Arc::new(|_, _| {}), Arc::default()).map(drop)
+    /// Fails, with the listener, the key and the cause, if a store of this config cannot be used. Returns
+    /// the certificates that are not valid now.
+    pub fn check(config: &StaticConfig, https: &[HttpsListener]) -> Result<String, String> {
+        let stores = Self::default();
+        Renewal::load(config, https, |_| Ok(()), Arc::new(|_, _| {}), Arc::clone(&stores.published))?;
+        Ok(stores.invalid_certificates())
     }
 
     /// Loads the stores, and starts the thread that renews them.
@@ -187,6 +190,11 @@ impl SecurityValidator for Stores {
     fn validate(&self, change: &SecurityChange) -> Result<(), String> {
         self.renewal.as_ref().map_or(Ok(()), |(renewal, _)| lock(renewal).validate(change))
     }
+
+    fn invalid_certificates(&self) -> String {
+        let invalid = self.all().into_iter().filter_map(|it| Some((it.context().invalid_at(now_s())?, it)));
+        Vec::from_iter(invalid.map(|(why, tls)| format!("Listener {}: {why}.", tls.name))).join(" ")
+    }
 }
 
 impl ListenerTls {
@@ -198,7 +206,7 @@ impl ListenerTls {
             is_between_nodes,
             context: Mutex::new(Arc::new(context)),
             reasons: Mutex::default(),
-            crl_warned_at: Mutex::default(),
+            warned_at: Mutex::default(),
             notify,
         };
         tls.log_warnings();
@@ -233,20 +241,21 @@ impl ListenerTls {
         (self.notify)(CoreId(0), LogLine::new(level, message, fields).into());
     }
 
-    pub(super) fn maybe_warn_of_crl_expiry(&self) {
-        let Some(expires_at_s) = self.context().crl_expires_at_s else { return };
-        let left_s = expires_at_s - SystemTime::UNIX_EPOCH.elapsed().map_or(0, |it| it.as_secs() as i64);
-        let mut warned_at = lock(&self.crl_warned_at);
-        if left_s >= CRL_NOTICE_S || warned_at.is_some_and(|at| at.elapsed() < CRL_WARNING_INTERVAL) {
+    pub(super) fn maybe_warn_of_expiry(&self) {
+        let (context, mut warned_at) = (self.context(), lock(&self.warned_at));
+        if warned_at.is_some_and(|at| at.elapsed() < WARNING_INTERVAL) {
             return;
         }
-        *warned_at = Some(Instant::now());
-        let fields = vec![("minutes_left", (left_s / 60).to_string())];
-        self.log(
-            Level::Warn,
-            "a CRL needs renewal; once it has expired, its CA's clients are rejected",
-            fields,
-        );
+        if let Some(reason) = context.invalid_at(now_s()) {
+            self.log(Level::Warn, "peers reject this node's certificate", vec![("reason", reason.into())]);
+            *warned_at = Some(Instant::now());
+        }
+        if let Some(left_s) = context.crl_expires_at_s.map(|at| at - now_s()).filter(|it| *it < CRL_NOTICE_S)
+        {
+            let message = "a CRL needs renewal; once it has expired, its CA's clients are rejected";
+            self.log(Level::Warn, message, vec![("minutes_left", (left_s / 60).to_string())]);
+            *warned_at = Some(Instant::now());
+        }
     }
 
     fn log_warnings(&self) {
@@ -266,4 +275,8 @@ impl ListenerTls {
             );
         }
     }
+}
+
+pub(super) fn now_s() -> i64 {
+    SystemTime::UNIX_EPOCH.elapsed().map_or(0, |it| it.as_secs() as i64)
 }

@@ -30,12 +30,14 @@ use storage::names::DirName;
 /// The recovery of a quorum adds twice this to the leader epoch of every partition that it knows.
 const RECOVERY_EPOCHS_MIN: i32 = 50_000;
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub struct Listing {
     /// `None` if no log dir reports strays.
     pub strays: Option<Vec<Stray>>,
     /// The log dirs that are offline, hang or cannot be read, so that their strays are unknown.
     pub failed_dirs: Vec<String>,
+    /// The same response names the broker's certificates that are not valid now.
+    pub invalid_certificates: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -110,6 +112,7 @@ pub fn list(cluster: &mut Cluster, broker: i32, with_ends: bool) -> Result<Listi
         Ok(Listing {
             strays: response.results.iter().any(|dir| dir.strays.is_some()).then(|| strays.collect()),
             failed_dirs: failed.map(|dir| dir.log_dir.to_string()).collect(),
+            invalid_certificates: response.invalid_certificates.to_string(),
         })
     })
 }
@@ -464,7 +467,8 @@ mod tests {
             request.reply(&DescribeLogDirsResponse { results, ..Default::default() })
         });
         let mut cluster = Cluster::new(&servers[0], false, Default::default()).unwrap();
-        let expected = Listing { strays: Some(Vec::new()), failed_dirs: vec!["/b".to_owned()] };
+        let expected =
+            Listing { strays: Some(Vec::new()), failed_dirs: vec!["/b".to_owned()], ..Listing::default() };
         assert_eq!(list(&mut cluster, 0, false).unwrap(), expected);
     }
 

@@ -40,6 +40,8 @@ pub struct Context {
     pub(crate) identities: Vec<Identity>,
     /// When the first of the key store's certificates expires, in seconds since 1970.
     pub expires_at_s: Option<i64>,
+    /// When all certificates of the key store's chains are valid, in seconds since 1970.
+    pub validity_s: std::ops::RangeInclusive<i64>,
     /// When an expired CRL starts to reject clients. `None` without CRLs or without `ssl.client.auth`.
     pub crl_expires_at_s: Option<i64>,
     /// Entries of `ssl.enabled.protocols` and `ssl.cipher.suites` that are not supported and are left out.
@@ -87,6 +89,12 @@ impl Context {
         let expiries =
             keys.iter().filter_map(|it| Some(parse(it.cert.first()?).ok()?.validity().not_after.timestamp()));
         let expires_at_s = expiries.min();
+        let chains = keys.iter().flat_map(|it| it.cert.iter().filter_map(|der| parse(der).ok()).enumerate());
+        // Peers use their own copy of a root.
+        let served = chains.filter(|(at, it)| *at == 0 || it.subject() != it.issuer());
+        let validity_s = served.map(|(_, it)| it.validity().clone()).fold(i64::MIN..=i64::MAX, |all, it| {
+            it.not_before.timestamp().max(*all.start())..=it.not_after.timestamp().min(*all.end())
+        });
         let identities = keys.iter().filter_map(|it| Identity::of(it.cert.first()?)).collect();
         let keys = Arc::new(Keys(keys));
         let verifier =
@@ -124,6 +132,7 @@ impl Context {
             settings: settings.clone(),
             identities,
             expires_at_s,
+            validity_s,
             ignored,
         })
     }
@@ -154,6 +163,14 @@ impl Context {
         }
         (self.settings.client_auth != ClientAuth::None && lacks(Usage::Client))
             .then_some("its extended key usage must allow clientAuth, since nodes are clients of each other")
+    }
+
+    /// Why peers reject the key store's certificates at this time.
+    #[must_use]
+    pub fn invalid_at(&self, now_s: i64) -> Option<&'static str> {
+        let early = now_s < *self.validity_s.start();
+        let early = early.then_some("a certificate in the key store is not valid yet");
+        (now_s > *self.validity_s.end()).then_some("a certificate in the key store has expired").or(early)
     }
 
     /// The server's side of a new connection.

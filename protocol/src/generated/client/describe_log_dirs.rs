@@ -216,6 +216,8 @@ pub struct DescribeLogDirsResponse<'a> {
     pub earlier_bytes: i64,
     /// From version 2.
     pub earlier_age_ms: i64,
+    /// From version 2.
+    pub invalid_certificates: Cow<'a, str>,
 }
 impl Default for DescribeLogDirsResponse<'_> {
     fn default() -> Self {
@@ -227,6 +229,7 @@ impl Default for DescribeLogDirsResponse<'_> {
             first_offset: -1,
             earlier_bytes: -1,
             earlier_age_ms: -1,
+            invalid_certificates: Cow::Borrowed(""),
         }
     }
 }
@@ -250,6 +253,7 @@ impl<'a> DescribeLogDirsResponse<'a> {
                     10001 => x.first_offset = r.i64()?,
                     10002 => x.earlier_bytes = r.i64()?,
                     10003 => x.earlier_age_ms = r.i64()?,
+                    10004 => x.invalid_certificates = r.string(true)?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -294,6 +298,9 @@ impl<'a> DescribeLogDirsResponse<'a> {
                     Ok(())
                 })?;
             }
+            if !self.invalid_certificates.is_empty() {
+                tags.put(out, 10004, |out| put_string(out, &self.invalid_certificates, true))?;
+            }
         }
         Ok(())
     }
@@ -307,6 +314,7 @@ impl<'a> DescribeLogDirsResponse<'a> {
             first_offset: self.first_offset,
             earlier_bytes: self.earlier_bytes,
             earlier_age_ms: self.earlier_age_ms,
+            invalid_certificates: own(self.invalid_certificates),
         }
     }
 }

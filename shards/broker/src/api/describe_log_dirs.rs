@@ -136,6 +136,7 @@ fn probe(cx: &mut Cx<'_>) -> Outcome {
 
 fn list_strays(cx: &mut Cx<'_>, with_ends: bool) -> Outcome {
     let (dirs, throttle_time_ms) = (responsive_dirs(cx), cx.client.throttle_ms());
+    let stores = cx.node.validator.clone();
     cx.respond_from_job(JobQueue::Long, move |disk, out, version| {
         let results = dirs.iter().map(|dir| {
             let Some(found) = dir.is_online.then(|| strays::list(disk, &dir.path).ok()).flatten() else {
@@ -151,7 +152,9 @@ fn list_strays(cx: &mut Cx<'_>, with_ends: bool) -> Outcome {
             let strays = Some(found.into_iter().map(describe).collect());
             DescribeLogDirsResult { error_code: 0, strays, ..offline(dir) }
         });
-        DescribeLogDirsResponse { throttle_time_ms, results: results.collect(), ..Default::default() }
+        let invalid_certificates = stores.map(|it| it.invalid_certificates()).unwrap_or_default().into();
+        let response = DescribeLogDirsResponse { throttle_time_ms, ..Default::default() };
+        DescribeLogDirsResponse { results: results.collect(), invalid_certificates, ..response }
             .encode(out, version)
     })
 }

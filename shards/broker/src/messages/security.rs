@@ -14,6 +14,9 @@ use super::ids::RequestRef;
 pub trait SecurityValidator: Send + Sync {
     /// The error is the message of the INVALID_REQUEST, and has no secret.
     fn validate(&self, change: &SecurityChange) -> Result<(), String>;
+
+    /// A sentence for each listener whose certificate is not valid now.
+    fn invalid_certificates(&self) -> String;
 }
 
 pub struct SecurityChange {

@@ -60,6 +60,7 @@ export interface Problem {
   severity: "critical" | "warning";
   kind: "broker_down" | "broker_unreachable" | "offline_partitions" | "under_min_isr" | "under_replicated"
     | "log_dir_offline" | "replica_unreadable" | "disk_full" | "quorum_no_leader" | "quorum_voter_behind"
+    | "certificate_invalid"
     | "min_isr_overridden"
     // From the metrics of the node that serves the page, or of a peer.
     | "log_directory_stuck" | "shard_stuck"

@@ -39,8 +39,9 @@ impl BrokerConfigs {
         id: i32,
     ) -> Result<Result<Self, Exception>, client::Error> {
         let keys = [&[MIN_ISR], RATES.as_slice()].concat();
-        let entries = describe(connection, Resource::Broker, &id.to_string(), Some(&keys), true)?;
-        Ok(entries.map(|entries| Self::new(&entries)))
+        let described = describe(connection, Resource::Broker, &[&id.to_string()], Some(&keys), true)?.pop();
+        let (_, entries) = described.ok_or(client::Error::Missing("resource"))?;
+        Ok(entries?.map(|entries| Self::new(&entries)))
     }
 
     fn new(entries: &[Entry]) -> Self {

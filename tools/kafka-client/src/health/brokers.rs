@@ -21,6 +21,8 @@ pub struct Broker {
     pub dirs: Option<Vec<LogDir>>,
     /// Empty if they were not read.
     pub configs: BrokerConfigs,
+    /// A sentence for each certificate that is not valid now.
+    pub invalid_certificates: String,
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]

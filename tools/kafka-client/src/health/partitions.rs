@@ -7,8 +7,10 @@ use crate::admin::topics::Reassignment;
 use crate::cluster::{Cluster, Partition, Route, Topic};
 use crate::failure::Exception;
 use metadata::config::Props;
+use metadata::config::topic::ThrottledReplicas;
 use protocol::client::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use serde_json::{Value, json};
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 const SAMPLE_COUNT_MAX: usize = 50;
@@ -26,6 +28,8 @@ pub struct Degraded<'a> {
     pub under_replicated: Partitions<'a>,
     /// Some configs of each under-replicated topic. Empty until `load_under_min_isr`.
     pub(super) configs: BTreeMap<String, Props>,
+    /// The lists of throttled replicas in `configs`, by topic and key. They are parsed at the first use.
+    throttled: OnceCell<BTreeMap<String, BTreeMap<String, ThrottledReplicas>>>,
 }
 
 impl<'a> Degraded<'a> {
@@ -38,6 +42,7 @@ impl<'a> Degraded<'a> {
             under_min_isr: Vec::new(),
             under_replicated: all().filter(|(_, partition)| is_under_replicated(partition)).collect(),
             configs: BTreeMap::new(),
+            throttled: OnceCell::new(),
         }
     }
 
@@ -78,9 +83,12 @@ impl<'a> Degraded<'a> {
     /// Whether the topic's config `key`, a list of throttled replicas, has the replica on this broker.
     #[must_use]
     pub fn is_throttled(&self, key: &str, topic: &str, index: i32, broker: i32) -> bool {
-        let list = self.configs.get(topic).and_then(|configs| configs.get(key));
-        let replica = format!("{index}:{broker}");
-        list.is_some_and(|list| list.split(',').map(str::trim).any(|it| it == "*" || it == replica))
+        let parse =
+            |(key, list): (&String, &String)| (key.clone(), ThrottledReplicas::parse(list.split(',')));
+        let topics =
+            self.configs.iter().map(|(name, configs)| (name.clone(), configs.iter().map(parse).collect()));
+        let lists = self.throttled.get_or_init(|| topics.collect()).get(topic);
+        lists.and_then(|lists| lists.get(key)).is_some_and(|list| list.contains(index, broker))
     }
 
     /// A replica that a reassignment is still copying does not make its partition under-replicated (KIP-352).

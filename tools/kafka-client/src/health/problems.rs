@@ -11,13 +11,14 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The kind of each problem and its page of the manual.
-const MANUAL: [(&str, &str); 14] = [
+const MANUAL: [(&str, &str); 15] = [
     ("quorum_no_leader", "recovery.md#a-majority-of-controllers-is-lost"),
     ("offline_partitions", "recovery.md#a-partition-has-no-leader"),
     ("under_min_isr", "cluster.md#failover"),
     ("log_dir_offline", "storage.md#a-failed-disk"),
     ("replica_unreadable", "recovery.md#files-were-removed-or-replaced"),
     ("disk_full", "storage.md#a-full-disk"),
+    ("certificate_invalid", "security.md#renewing-certificates"),
     ("broker_down", "cluster.md#failover"),
     ("broker_unreachable", "recovery.md#the-node-runs-but-something-is-wrong"),
     ("under_replicated", "cluster.md#failover"),
@@ -66,7 +67,13 @@ pub fn find(
 #[must_use]
 pub fn of_broker(id: i32, broker: &Broker) -> Vec<Problem> {
     let of_dirs = broker.dirs.iter().flatten().filter_map(|dir| of_log_dir(id, dir));
-    of_state(id, broker).into_iter().chain(of_dirs).chain(of_replicas(id, broker)).collect()
+    let of_tls = (!broker.invalid_certificates.is_empty()).then(|| Problem {
+        severity: Severity::Critical,
+        kind: "certificate_invalid",
+        title: format!("Peers reject a certificate of broker {id}"),
+        cause: broker.invalid_certificates.clone(),
+    });
+    of_state(id, broker).into_iter().chain(of_dirs).chain(of_replicas(id, broker)).chain(of_tls).collect()
 }
 
 impl Severity {
@@ -333,7 +340,7 @@ mod tests {
             let (page, anchor) = link.split_once('#').unwrap();
             let text =
                 std::fs::read_to_string(format!("{}/../../docs/{page}", env!("CARGO_MANIFEST_DIR"))).unwrap();
-            let mut headings = text.lines().filter_map(|line| line.strip_prefix("## "));
+            let mut headings = text.lines().filter_map(|line| Some(line.split_once("## ")?.1));
             assert!(
                 headings.any(|heading| heading.to_lowercase().replace(',', "").replace(' ', "-") == anchor),
                 "{link}"

@@ -169,7 +169,8 @@ impl Status {
         };
         broker.dirs = Some(dirs.iter().map(LogDir::new).collect());
         match listed {
-            Ok(Listing { strays, failed_dirs }) => {
+            Ok(Listing { strays, failed_dirs, invalid_certificates }) => {
+                broker.invalid_certificates = invalid_certificates;
                 self.strays.extend(strays.map(|found| (id, found)));
                 // An offline log dir is already a problem.
                 let online = dirs.iter().filter(|dir| dir.error_code == 0).map(|dir| dir.log_dir.to_string());
@@ -253,7 +254,11 @@ mod tests {
         };
         let dirs = [("/a", ErrorCode::None), ("/b", ErrorCode::None), ("/c", ErrorCode::KafkaStorageError)];
         let response = DescribeLogDirsResponse { results: dirs.map(dir).into(), ..Default::default() };
-        let listing = Listing { strays: Some(Vec::new()), failed_dirs: vec!["/b".into(), "/c".into()] };
+        let listing = Listing {
+            strays: Some(Vec::new()),
+            failed_dirs: vec!["/b".into(), "/c".into()],
+            ..Listing::default()
+        };
         let mut status = Status::default();
         status.add_log_dirs(1, Ok((response, Ok(listing))));
         assert_eq!(Vec::from_iter(status.unknown), ["Strays: Broker 1 cannot list /b."]);

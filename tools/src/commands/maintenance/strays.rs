@@ -3,7 +3,7 @@
 use super::tool;
 use crate::cli::numbers::size;
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
-use crate::cli::{EarlyExit, Outcome, table};
+use crate::cli::{EarlyExit, Outcome, given, table};
 use crate::{Streams, Tool};
 use kafka_client::balance::Admin;
 use kafka_client::cluster::Cluster;
@@ -34,7 +34,7 @@ pub static TOOL: Tool = tool(
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     options.require(&["bootstrap-server"])?;
     let names: Vec<&str> =
-        options.values("name").iter().flat_map(|list| list.split(',')).map(str::trim).collect();
+        options.values("name").iter().flat_map(|list| given::list(list)).map(str::trim).collect();
     let mut cluster = options.cluster()?;
     let (mut found, mut has_failed) = find(&mut cluster, options.number("broker")?, streams)?;
     if let Some(name) = names.iter().find(|name| found.iter().all(|stray| stray.name != **name)) {
@@ -116,10 +116,10 @@ fn find(
     let (mut found, mut has_failed) = (Vec::new(), false);
     for broker in brokers {
         let why = match (!broker.is_fenced).then(|| strays::list(cluster, broker.id, true)) {
-            Some(Ok(Listing { strays: None, failed_dirs })) if failed_dirs.is_empty() => {
+            Some(Ok(Listing { strays: None, failed_dirs, .. })) if failed_dirs.is_empty() => {
                 "it runs Apache Kafka. Look for *-stray in its log dirs.".to_owned()
             }
-            Some(Ok(Listing { strays, failed_dirs })) => {
+            Some(Ok(Listing { strays, failed_dirs, .. })) => {
                 found.extend(strays.into_iter().flatten());
                 for path in failed_dirs {
                     has_failed = true;

@@ -4,10 +4,12 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::process::Command;
 
-use it::cluster::eventually;
+use it::clock::SteppedClock;
+use it::cluster::{corelog, eventually};
 use it::folder::Folder;
 use it::node::Node;
 
+use super::dynamic::{presents, reject};
 use super::{connect, data, started, wait_for_line};
 
 fn client(more: &str) -> String {
@@ -129,6 +131,51 @@ fn key_stores_reload_on_a_file_or_config_change_unless_they_are_invalid() {
     let now_days = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs_f64() / 86_400.0;
     assert!((now_days + value("corelog_network_tls_certificate_expiry_days") - 54_762.0).abs() < 2.0);
     assert!(value("corelog_network_tls_failed_handshakes_total") >= 1.0);
+}
+
+/// A key store with the key `client` and this chain.
+fn store_with(certificates: &[&str]) -> String {
+    let names = ["client.key"].iter().chain(certificates);
+    names.map(|name| std::fs::read_to_string(data(name)).unwrap()).collect()
+}
+
+#[test]
+fn a_valid_key_store_is_replaced_only_by_one_that_is_valid_now() {
+    const YEAR_S: u64 = 366 * 24 * 3600;
+    let (folder, mut clock) = (Folder::new("stores"), SteppedClock::build());
+    let store = folder.file("node.pem", &store_with(&["renewed.crt"])).display().to_string();
+    let mut node = super::node("SSL", &[("ssl.keystore.location", &store)]);
+    clock.start(&mut node);
+    node.wait_until_it_serves();
+    let expired = folder.file("expired.pem", &store_with(&["ordinary-expired.crt"])).display().to_string();
+    reject(&node, &[("listener.name.external.ssl.keystore.location", &expired)], "has expired");
+    for (certificates, cause) in [
+        (&["ordinary-below-middle.crt", "middle-expired.crt"][..], "has expired"),
+        (&["ordinary-future.crt"], "is not valid yet"),
+    ] {
+        std::fs::rename(folder.file("next.pem", &store_with(certificates)), &store).unwrap();
+        wait_for_line(&mut node, &["level=error", "failed to reload the TLS stores", cause]);
+        assert!(presents(&node, "renewed.crt"));
+    }
+    // The last certificate is valid from 2200 on.
+    clock.step(231 * YEAR_S - clock.now().0 as u64 / 1000);
+    wait_for_line(&mut node, &["reloaded the TLS stores"]);
+}
+
+#[test]
+fn a_node_with_an_expired_certificate_starts_and_reports_it() {
+    let folder = Folder::new("stores");
+    let store = folder.file("node.pem", &store_with(&["ordinary-expired.crt"])).display().to_string();
+    let mut node = started(super::node("SSL", &[("ssl.keystore.location", &store)]));
+    wait_for_line(&mut node, &["level=warn", "EXTERNAL", "has expired"]);
+    let finding = "Listener EXTERNAL: a certificate in the key store has expired.";
+    let checked = corelog(&format!("config check {}", node.properties().display()));
+    assert!(checked.as_ref().is_ok_and(|report| report.contains(finding)), "{checked:?}");
+    let status = format!("cluster status --bootstrap-server {}", node.address());
+    let report = corelog(&status).unwrap_err();
+    assert!(report.contains(finding), "{report}");
+    folder.file("node.pem", &store_with(&["renewed.crt"]));
+    eventually("the cluster is healthy", || corelog(&status).ok());
 }
 
 /// Like KeyUpdates, such records are mostly overhead, so the shard decrypts them over several turns.

@@ -125,15 +125,15 @@ fn many_acls_are_described_by_a_job_and_deleted_in_slices() {
     let stranger = session(&mut rig, &credentials(Plain, "bob", "bob"));
     assert_eq!(call(&mut rig, stranger, 3, &all).unwrap().error_code, 31);
 
-    let turns = rig.running().turns;
     let filters = acls[..400].iter().map(filter_of).collect();
     let deleted = rig.request_and_wait(3, &DeleteAclsRequest { filters }).filter_results;
-    assert!(rig.running().turns - turns > 12, "a hundred slices, at most eight in a turn");
     let names = deleted.iter().flat_map(|result| &result.matching_acls).map(|acl| &*acl.resource_name);
     assert!(names.eq(acls[..400].iter().map(|acl| &*acl.resource_name)));
 
     // The response would list 120,000 ACLs.
     let filters = vec![DeleteAclsFilter { resource_name_filter: None, ..filter_of(&acls[0]) }; 200];
+    let turns = rig.running().turns;
     assert_eq!(rig.request_and_wait(3, &DeleteAclsRequest { filters }).filter_results[0].error_code, 44);
+    assert!(rig.running().turns - turns > 3, "25 slices, at most eight in a turn");
     assert_eq!(rig.request_and_wait(3, &all).resources.len(), 600);
 }
