@@ -319,9 +319,12 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 Command::Security(update) => events.push(Event::Security(update)),
                 Command::Leave { listener } => self.sockets.leave(listener),
                 Command::Evict { spared } => self.sockets.evict(spared, backend, events),
-                Command::JobDone(done) => {
+                Command::JobDone(done, time) => {
                     self.jobs.on_completed();
-                    events.extend(done.map(Event::Job));
+                    events.extend(done.map(|done| match self.machine.is_timed() {
+                        true => Event::TimedJob(Box::new(done), time),
+                        false => Event::Job(done),
+                    }));
                 }
                 Command::StoreDone { token, result } => events.push(Event::Store { token, result }),
                 // The requester may have stopped waiting.

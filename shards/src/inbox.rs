@@ -34,7 +34,7 @@ pub enum Command {
     /// Close the least recently used connection that is not on the `spared` listener.
     Evict { spared: Option<ListenerId> },
     /// A job ended, or was cancelled.
-    JobDone(Option<JobResult>),
+    JobDone(Option<JobResult>, std::time::Duration),
     /// The remote store has completed a request.
     StoreDone { token: Token, result: StoreResult },
     /// A liveness probe.

@@ -233,9 +233,10 @@ fn work(tasks: Tasks<QueuedJob>, nice: i32, disk: &dyn Disk) {
     }
     let mut scratch = Scratch::new();
     for QueuedJob { job, inbox, epoch, current, in_flight } in tasks {
+        let began = crate::clock::mono();
         let result = (current.load(Ordering::Relaxed) == epoch).then(|| job(disk, &mut scratch));
         drop(in_flight);
-        inbox.put(Command::JobDone(result));
+        inbox.put(Command::JobDone(result, crate::clock::mono().since(began)));
     }
 }
 

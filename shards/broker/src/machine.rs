@@ -30,7 +30,7 @@ pub trait Machine {
     /// Ends a pass and emits its batched work, such as one append per partition.
     fn finish(&mut self, now: Now, effects: &mut Effects);
 
-    /// Whether the event loop should measure passes and call `on_pass_timed`.
+    /// Whether the event loop should measure passes for `on_pass_timed`, and jobs for `Event::TimedJob`.
     fn is_timed(&self) -> bool {
         false
     }

@@ -23,7 +23,7 @@ use crate::coordinators::{Coordinators, SHARE_STATE_TOPIC};
 use crate::machine::Machine;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::event::Event;
-use crate::messages::ids::{CoreId, Issuer, RequestRef, Token};
+use crate::messages::ids::{ConnId, CoreId, Issuer, RequestRef, Token};
 use crate::messages::io::IoResult;
 use crate::messages::job::JobResult;
 use crate::messages::mesh::{Mesh, MetadataUpdate};
@@ -183,6 +183,19 @@ impl Shard {
     fn wake(&mut self, now: Now, request: RequestRef, wake: Wake, effects: &mut Effects) {
         let (requests, mut turn) = self.requests(now, effects);
         requests.wake(&mut turn, request, wake);
+    }
+
+    /// The connection that a job has worked for, and its shard.
+    fn client_of(&self, done: &JobResult) -> Option<(CoreId, ConnId)> {
+        let request = match done {
+            JobResult::RecordSearched(token, _) => return self.partitions.searcher(*token),
+            JobResult::Validated(batches) => batches.first()?.request,
+            JobResult::ResponseBody(request, _) | JobResult::GroupsDecoded(request, _) => *request,
+            JobResult::TelemetrySubscribed(found) => found.request,
+            JobResult::TelemetryPushed(pushed) => pushed.request,
+            _ => return None,
+        };
+        Some((self.node.core, request.conn))
     }
 
     fn on_job(&mut self, now: Now, done: JobResult, effects: &mut Effects) {
@@ -416,6 +429,12 @@ impl Machine for Shard {
                 requests.on_cache_checked(&mut turn, token, cached);
             }
             Event::Job(done) => self.on_job(now, done, effects),
+            Event::TimedJob(done, time) => {
+                if let Some((to, conn)) = self.client_of(&done) {
+                    effects.push(Effect::Mesh { to, message: Mesh::JobTime(conn, time) });
+                }
+                return self.handle(now, Event::Job(*done), effects);
+            }
             Event::Store { token, result } if token.issuer() == Issuer::Tiered => {
                 self.with_tiered(now, effects, |tiered, turn| tiered.on_store(turn, token, result));
             }

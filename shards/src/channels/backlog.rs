@@ -92,7 +92,9 @@ fn blocks(message: &ChannelMessage) -> Blocks {
             _ => Blocks::All,
         },
         // These concern the sender's partitions, and a request concerns the receiver's.
-        Mesh::Response { .. } | Mesh::WatchFired(_) | Mesh::SnapshotStale(..) => Blocks::Nothing,
+        Mesh::Response { .. } | Mesh::WatchFired(_) | Mesh::SnapshotStale(..) | Mesh::JobTime(..) => {
+            Blocks::Nothing
+        }
         _ => Blocks::All,
     }
 }

@@ -40,6 +40,7 @@ pub mod messages {
             Response { requester: Requester },
             WatchFired(Requester),
             SnapshotStale(u32),
+            JobTime(u32),
             LogsOpened(u32),
         }
     }

@@ -16,8 +16,8 @@ use metadata::delta::Delta;
 use protocol::{ApiKey, Mono, Rng};
 
 use super::fetch::idle_cache::IdleCache;
+use super::fetch::reader::ColdMemory;
 use super::fetch::session::SessionCache;
-use super::fetch::stream::ColdMemory;
 use super::fetch::{followers, idle_partitions, pipeline};
 use super::telemetry::Instances;
 use super::waiting::{Wait, Waiting, Wake};
@@ -263,7 +263,7 @@ impl Requests {
         if let Some(request) = self.connections.on_closed(conn) {
             match waiting.remove(request) {
                 Some(Wait::Fetch(fetch)) => fetch::abandon(turn, fetch_sessions, waiting, request, fetch),
-                Some(Wait::Stream(stream)) => waiting.cold.release(stream.held()),
+                Some(Wait::Stream(stream)) => waiting.cold.release(stream.reader.held()),
                 Some(Wait::Share(mut share)) => share.expedite(turn.node, request),
                 _ => {}
             }
@@ -446,12 +446,16 @@ impl Requests {
 
     /// Charges the duration of the last pass to the request quota, in equal shares per request.
     pub fn on_pass_timed(&mut self, now: Mono, node: &mut Node, time: Duration) {
-        let share = time.as_secs_f64() * 100.0 / self.timed.len().max(1) as f64;
-        for conn in self.timed.drain(..) {
-            if let Some(client) = self.connections.client(conn) {
-                // A client over its quota is throttled in its next response.
-                client.record_usage(node, QuotaKind::Request, now, share);
-            }
+        let share = time / self.timed.len().max(1) as u32;
+        while let Some(conn) = self.timed.pop() {
+            self.charge_time(now, node, conn, share);
+        }
+    }
+
+    /// A client over its request quota is throttled in its next response.
+    pub fn charge_time(&mut self, now: Mono, node: &mut Node, conn: ConnId, time: Duration) {
+        if let Some(client) = self.connections.client(conn) {
+            client.record_usage(node, QuotaKind::Request, now, time.as_secs_f64() * 100.0);
         }
     }
 

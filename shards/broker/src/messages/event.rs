@@ -58,6 +58,8 @@ pub enum Event {
     CacheChecked { token: Token, cached: Vec<bool> },
     /// Completes `Effect::Job`.
     Job(JobResult),
+    /// Replaces `Job` while there is a request quota. It has the job's duration.
+    TimedJob(Box<JobResult>, std::time::Duration),
     /// Completes `Effect::Store`.
     Store { token: Token, result: StoreResult },
     /// A message from another core.

@@ -125,6 +125,8 @@ pub enum Mesh {
     PreferLogDirs(Arc<[(Arc<str>, i32, u16)]>),
     /// To every other shard.
     QuotaMeters(Arc<[QuotaMeter]>),
+    /// To a connection's shard: the time of a job for its request, which counts towards the request quota.
+    JobTime(super::ids::ConnId, std::time::Duration),
     /// Sets a logger's level; `None` makes it inherit again.
     SetLogLevel {
         logger: u8,

@@ -51,7 +51,7 @@ use crate::partitions::remote::RemoteReads;
 use crate::txn_verification::{TxnVerifier, VerificationTimeout};
 
 use crate::messages::effect::{Effect, Effects};
-use crate::messages::ids::{CoreId, Issuer, PartitionKey, Requester, Token};
+use crate::messages::ids::{ConnId, CoreId, Issuer, PartitionKey, Requester, RequesterKind, Token};
 use crate::messages::io::{IoFailure, IoResult, Shortage, io_result};
 pub use crate::messages::job::OpenedLog;
 use crate::messages::job::{FoundRecord, JobQueue, JobResult};
@@ -486,6 +486,13 @@ impl Partitions {
             result => result.map(SearchInput::Record),
         };
         self.on_search_input(node, token, input, effects);
+    }
+
+    /// The shard and the connection of the client whose search has this operation in flight.
+    pub fn searcher(&self, token: Token) -> Option<(CoreId, ConnId)> {
+        let (_, Operation::Search(requester, _)) = self.operations.get(&token)? else { return None };
+        let RequesterKind::Client { conn, .. } = requester.kind else { return None };
+        Some((requester.core, conn))
     }
 
     fn on_search_input(

@@ -627,7 +627,7 @@ impl Machine for Quorum {
             | Event::Job(_)
             | Event::CacheChecked { .. }
             | Event::Store { .. } => {}
-            Event::Moved { .. } | Event::Load { .. } | Event::Retransmitted { .. } => {}
+            Event::Moved { .. } | Event::Load { .. } | Event::Retransmitted { .. } | Event::TimedJob(..) => {}
         }
     }
 

@@ -346,6 +346,7 @@ impl Shard {
             Mesh::LogsClosed => self.dirs.on_logs_closed(&mut self.node, effects),
             // These go to the broker lifecycle.
             Mesh::ConnectionsClosed | Mesh::DirsClosed | Mesh::LogsOpened(_) | Mesh::ReplicaPlaced(..) => {}
+            Mesh::JobTime(conn, time) => self.requests.charge_time(now.mono, &mut self.node, conn, time),
             Mesh::QuotaMeters(meters) => self.node.quotas.adopt(now.mono, &meters),
             Mesh::SetLogLevel { logger, level } => self.node.loggers.set(logger, level),
             Mesh::Stop => effects.push(Effect::Stopped),

@@ -56,7 +56,7 @@ impl<C: FnMut() -> Mono> Laps<C> {
             Event::Drained { conn } => return Some(Worker::Connection(*conn)),
             Event::Mesh { message: Mesh::MetadataPublished(_), .. } => Task::Metadata,
             Event::Mesh { message: Mesh::CoordinatorRequest { .. }, .. } => Task::Coordinators,
-            Event::Job(_) | Event::Store { .. } => Task::Jobs,
+            Event::Job(_) | Event::TimedJob(..) | Event::Store { .. } => Task::Jobs,
             _ => return None,
         };
         Some(Worker::Task(task))

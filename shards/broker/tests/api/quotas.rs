@@ -7,9 +7,12 @@ use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
 use protocol::client::fetch::{FetchRequest, FetchResponse};
 use protocol::client::metadata::MetadataRequest;
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use protocol::compress::{Codec, Compression};
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp};
 use sim::assemble::Shape;
+use sim::offset_checker::list_offsets;
+use sim::queue::WALL_BEGIN;
 use sim::rig::Rig;
 use sim::rig::clients::{ConnRef, PLAIN, encode};
 
@@ -51,6 +54,31 @@ fn a_producer_over_its_quota_is_muted_for_the_throttle_time() {
     assert!(rig.take_response(sent).is_none());
     rig.pass(1);
     assert!(rig.take_response(sent).is_some());
+}
+
+#[test]
+fn the_request_quota_counts_the_jobs_that_validate_or_search_a_batch() {
+    let mut batch = BatchBuilder::new(Offset(0)).compression(Compression::new(Codec::Gzip));
+    (1..=4).for_each(|ms| batch.append(Timestamp(WALL_BEGIN + ms), None, Some(&vec![b'v'; 200_000]), []));
+    let mut large = record(0);
+    large.topic_data[0].partition_data[0].records = Some(batch.finish().into());
+    // One of the two shards owns the partition.
+    for (shard, is_search) in [(0, false), (0, true), (1, true)] {
+        let mut rig = Rig::shards(&[]);
+        rig.restart_with(2);
+        rig.topic("t", 1, 1);
+        rig.request_and_wait(9, &large);
+        rig.apply(&[quota("request_percentage", 0.001)]);
+        let conn = rig.connect(shard, PLAIN);
+        assert_eq!([0, 0].map(|size| produce(&mut rig, conn, size)), [Some(0); 2]);
+        if is_search {
+            rig.send_over(conn, 7, &list_offsets("t", 0, WALL_BEGIN + 3));
+        } else {
+            rig.send_over(conn, 9, &large);
+        }
+        rig.pass(2_000);
+        assert!(produce(&mut rig, conn, 0) > Some(0), "shard {shard}, {is_search}");
+    }
 }
 
 #[test]
@@ -153,4 +181,18 @@ fn quota_usage_is_shared_between_shards() {
     }
     let rate = sizes[1] / 60.0;
     assert!((9_500.0..10_500.0).contains(&rate), "{rate} bytes a second");
+}
+
+#[test]
+fn the_image_indexes_quotas_by_key_and_finds_those_of_addresses() {
+    let mut image = ::metadata::image::Image::empty();
+    let mut set = |kind: &str, name: Option<&str>, value| {
+        let entity = QuotaEntity::new([(kind.to_owned(), name.map(str::to_owned))]);
+        image.apply(&Record::ClientQuota { entity, key: format!("of {kind}"), value }).unwrap();
+        (image.has_quota("of user"), image.quotas_of_addresses().count())
+    };
+    assert_eq!(set("client-id", Some("a"), Some(1.0)), (false, 0));
+    assert_eq!([Some("::1"), None].map(|name| set("ip", name, Some(1.0))), [(false, 1), (false, 2)]);
+    assert_eq!(["a", "a", "b"].map(|name| set("user", Some(name), Some(1.0))), [(true, 2); 3]);
+    assert_eq!(["a", "a", "c", "b"].map(|name| set("user", Some(name), None).0), [true, true, true, false]);
 }

@@ -171,6 +171,14 @@ impl Core {
     }
 
     fn run(&mut self, now: Now, events: &mut Vec<Event>, effects: &mut Effects, look: BeforeImage<'_>) {
+        // For request quotas, every job takes a millisecond, and a pass takes no time.
+        if matches!(&self.seat, Seat::Shard(shard) if shard.is_timed()) {
+            let timed = events.drain(..).map(|event| match event {
+                Event::Job(done) => Event::TimedJob(Box::new(done), std::time::Duration::from_millis(1)),
+                other => other,
+            });
+            *events = timed.collect();
+        }
         match &mut self.seat {
             Seat::Shard(shard) => turn::run(&mut Watched { shard, look }, now, events, effects),
             Seat::Quorum(quorum) => turn::run(&mut **quorum, now, events, effects),
