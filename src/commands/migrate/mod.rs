@@ -92,7 +92,7 @@ pub fn parse(words: &[String]) -> Result<Options, Exit> {
             "--command-config" => options.command_config = Some(value(&mut args)?),
             "--controller-config" => options.controller_config = Some(value(&mut args)?),
             "--jmx" | "--jolokia" => {
-                for address in value(&mut args)?.split(',') {
+                for address in value(&mut args)?.trim_end_matches(',').split(',') {
                     let source = protocols::Source::parse(address.trim(), args.name() == "--jolokia");
                     options.sources.push(source.map_err(|why| args.invalid(why))?);
                 }

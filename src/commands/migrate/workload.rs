@@ -435,10 +435,10 @@ fn count_consumers(cluster: &mut Cluster, growths: &[Growth]) -> Option<(f64, f6
     let counts: BTreeMap<&PartitionName, f64> =
         growths.iter().map(|it| (&it.partition, it.count())).collect();
     let (mut read, mut members) = (0.0, 0.0);
-    for group in cluster.list_groups(&[], &["Stable"]).ok()?.iter().take(GROUPS_MAX) {
-        let group = match cluster.describe_group(&group.id) {
+    let listed = cluster.list_groups(&[], &["Stable"]).ok()?.into_iter().take(GROUPS_MAX);
+    for group in cluster.describe_groups(&Vec::from_iter(listed.map(|group| group.id))).into_values() {
+        let group = match group {
             Ok(group) => group,
-            // Every group of that coordinator would take as long.
             Err(exception) if exception.is("Timeout") => return None,
             Err(_) => continue,
         };

@@ -1,6 +1,7 @@
 //! The admin calls that several tools share, modelled on Kafka's admin client.
 
 pub mod acls;
+pub mod batches;
 pub mod configs;
 pub mod groups;
 pub mod offsets;

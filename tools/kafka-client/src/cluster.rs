@@ -9,6 +9,7 @@
 //! - cached metadata is dropped when a response contradicts it.
 
 use crate::address::{self, Address};
+use crate::admin::batches::{ByName, only};
 use crate::client_config::{self, Client};
 use crate::failure::Exception;
 use crate::signals;
@@ -336,51 +337,54 @@ impl Cluster {
 
     /// The partition's current leader. Fails if the partition is unknown or has no leader.
     pub fn leader(&mut self, topic: &str, partition: i32) -> Result<i32, Exception> {
-        let topics = self.topics(Some(&[topic]))?;
-        let found = topics.first().ok_or_else(|| Exception::of_code(3, None))?;
-        if found.error_code != 0 {
-            return Err(Exception::of_code(found.error_code, None));
-        }
-        let row = found.partitions.iter().find(|row| row.index == partition);
-        match row.ok_or_else(|| Exception::of_code(3, None))? {
-            Partition { leader: -1, .. } => Err(Exception::of_code(5, None)),
-            row => Ok(row.leader),
-        }
+        find_leader(&self.topics(Some(&[topic]))?, topic, partition)
     }
 
     /// The broker that coordinates a group or a transactional id.
     pub fn coordinator(&mut self, at: Route<'_>) -> Result<i32, Exception> {
-        let (kind, key) = match at {
-            Route::Group(key) => (0, key),
-            Route::Transaction(key) => (1, key),
-            _ => return Err(Exception::argument("only groups and transactional ids have a coordinator")),
+        let (Route::Group(key) | Route::Transaction(key)) = at else {
+            return Err(Exception::argument("only groups and transactional ids have a coordinator"));
         };
-        let known = (kind, key.to_owned());
-        if let Some(node) = self.coordinators.get(&known) {
-            return Ok(*node);
-        }
-        let node = self.call("findCoordinator", Route::Any, |connection| {
+        only(self.coordinators(at, &[key]))
+    }
+
+    /// The coordinators of keys of the same type as that of `like`.
+    pub(crate) fn coordinators(&mut self, like: Route<'_>, keys: &[&str]) -> ByName<i32> {
+        let key_type = i8::from(matches!(like, Route::Transaction(_)));
+        let known = |key: &&str| {
+            Some(((*key).to_owned(), Ok(*self.coordinators.get(&(key_type, (*key).to_owned()))?)))
+        };
+        let mut nodes: ByName<i32> = keys.iter().filter_map(known).collect();
+        let unknown = Vec::from_iter(keys.iter().filter(|key| !nodes.contains_key(**key)));
+        let found = self.call_for_each("findCoordinator", Route::Any, &unknown, |connection, keys| {
             let version = connection.version(ApiKey::FindCoordinator, i16::MAX)?;
+            let mut request = FindCoordinatorRequest { key_type, ..Default::default() };
             // From version 4 on the request has a list of keys.
-            let request = if version >= 4 {
-                FindCoordinatorRequest {
-                    key_type: kind,
-                    coordinator_keys: vec![key.into()],
-                    ..Default::default()
-                }
-            } else {
-                FindCoordinatorRequest { key: key.into(), key_type: kind, ..Default::default() }
-            };
-            let response = connection.call(&request, version)?;
-            match response.coordinators.first() {
-                None => {
-                    checked(response.error_code, response.error_message.as_deref()).map(|()| response.node_id)
-                }
-                Some(row) => checked(row.error_code, row.error_message.as_deref()).map(|()| row.node_id),
+            match version {
+                4.. => request.coordinator_keys = keys.iter().map(|&key| key.into()).collect(),
+                _ => request.key = keys[0].into(),
             }
-        })?;
-        self.coordinators.insert(known, node);
-        Ok(node)
+            let response = connection.call(&request, version)?;
+            let entry =
+                |key: &str, code, message, node| (key.to_owned(), checked(code, message).map(|()| Ok(node)));
+            if response.coordinators.is_empty() {
+                return Ok(vec![entry(
+                    keys[0],
+                    response.error_code,
+                    response.error_message.as_deref(),
+                    response.node_id,
+                )]);
+            }
+            let rows = response.coordinators.iter();
+            Ok(rows
+                .map(|it| entry(&it.key, it.error_code, it.error_message.as_deref(), it.node_id))
+                .collect())
+        });
+        for (key, node) in found {
+            self.coordinators.extend(node.as_ref().ok().map(|node| ((key_type, key.clone()), *node)));
+            nodes.insert(key, node);
+        }
+        nodes
     }
 
     fn load_nodes(&mut self, name: &str) -> Result<(), Exception> {
@@ -533,6 +537,30 @@ impl Cluster {
     }
 }
 
+impl Topic {
+    #[must_use]
+    pub fn partition(&self, index: i32) -> Option<&Partition> {
+        self.partitions.binary_search_by_key(&index, |it| it.index).ok().map(|at| &self.partitions[at])
+    }
+}
+
+/// Looks a name up in the result of [`Cluster::topics`].
+#[must_use]
+pub fn find_topic<'a>(topics: &'a [Topic], name: &str) -> Option<&'a Topic> {
+    topics.binary_search_by_key(&name, |it| &it.name).ok().map(|at| &topics[at])
+}
+
+/// Like [`Cluster::leader`], in the result of [`Cluster::topics`].
+pub fn find_leader(topics: &[Topic], topic: &str, partition: i32) -> Result<i32, Exception> {
+    let code = match find_topic(topics, topic).map(|it| (it.error_code, it.partition(partition))) {
+        Some((0, Some(Partition { leader: -1, .. }))) => ErrorCode::LeaderNotAvailable.code(),
+        Some((0, Some(found))) => return Ok(found.leader),
+        Some((0, None)) | None => ErrorCode::UnknownTopicOrPartition.code(),
+        Some((code, _)) => code,
+    };
+    Err(Exception::of_code(code, None))
+}
+
 /// Caps a timeout so that deadlines cannot overflow.
 fn timeout(ms: u64) -> Duration {
     Duration::from_millis(ms.min(u32::MAX.into()))
@@ -600,7 +628,7 @@ pub fn exception_of(error: &Error) -> Exception {
     }
 }
 
-fn is_retriable(error: &Error) -> bool {
+pub(crate) fn is_retriable(error: &Error) -> bool {
     match error {
         Error::Kafka { code, .. } => ErrorCode::try_from(*code).is_ok_and(ErrorCode::retriable),
         Error::Timeout | Error::Closed | Error::Io(_) => true,

@@ -1,4 +1,5 @@
-//! Properties from the command line, inline or in a file, under an option's current or deprecated name.
+//! Lists and properties from the command line. Properties are inline or in a file, under an option's current
+//! or deprecated name.
 
 use crate::cli::EarlyExit;
 use crate::cli::options::Options;
@@ -8,6 +9,11 @@ use kafka_client::failure::Exception;
 use kafka_client::files;
 use kafka_client::warning::{did_you_mean, warn};
 use metadata::config::Props;
+
+/// The elements of a list. As in Kafka's tools, final commas are ignored.
+pub fn list(text: &str) -> impl Iterator<Item = &str> {
+    text.trim_end_matches(',').split(',')
+}
 
 /// Parses `key=value` pairs. The last pair for a key wins, and a missing value is empty.
 #[must_use]

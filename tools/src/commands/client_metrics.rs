@@ -107,9 +107,10 @@ fn act(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> R
             Some(name) => vec![name],
             None => all,
         };
+        let configs = cluster.describe_configs_of_each(resource, &names, false);
         for name in &names {
             writeln!(streams.out, "Client metrics configs for {name} are:")?;
-            for entry in cluster.describe_configs(resource, name, false)? {
+            for entry in configs[name].clone()? {
                 writeln!(streams.out, "  {}={}", entry.name, entry.value.as_deref().unwrap_or("null"))?;
             }
         }

@@ -9,12 +9,12 @@ pub(crate) mod print;
 pub mod reset;
 
 use crate::cli::options::{COMMAND_CONFIG, Opt, Options};
-use crate::cli::{EarlyExit, Outcome, progress};
+use crate::cli::{EarlyExit, Outcome, given};
 use crate::commands::group_tools;
 use crate::{Grammar, Streams, Tool, Uncaught};
-use kafka_client::admin::groups::{Described, Listed};
-use kafka_client::admin::offsets::{LATEST, PartitionName};
-use kafka_client::cluster::Cluster;
+use kafka_client::admin::groups::{Commits, Described, Listed};
+use kafka_client::admin::offsets::{LATEST, Offsets, PartitionName};
+use kafka_client::cluster::{Cluster, find_topic};
 use kafka_client::failure::Exception;
 use kafka_client::hashed;
 use regex::bytes::RegexBuilder;
@@ -234,7 +234,7 @@ fn list(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> 
     let (has_type, has_state) = (options.has("type"), options.has("state"));
     let chosen = |name: &str, known: &[&str], what: &str, all: &str| {
         let text = options.value(name).unwrap_or_default();
-        let parts: Vec<&str> = text.split(',').map(str::trim).filter(|_| !text.is_empty()).collect();
+        let parts: Vec<&str> = given::list(text).map(str::trim).filter(|_| !text.is_empty()).collect();
         if parts.iter().all(|part| known.iter().any(|known| known.eq_ignore_ascii_case(part))) {
             return Ok(parts);
         }
@@ -264,11 +264,9 @@ fn list(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> 
 }
 
 fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
-    let ids: BTreeSet<String> = chosen(options, cluster)?.into_iter().collect();
-    let mut groups = Vec::new();
-    for id in progress::over("groups described", &ids) {
-        groups.push(cluster.describe_group(id).map_err(Exception::executed)?);
-    }
+    let ids = chosen(options, cluster)?;
+    let groups: Result<Vec<_>, _> = cluster.describe_groups(&ids).into_values().collect();
+    let groups = groups.map_err(Exception::executed)?;
     let is_verbose = options.has("verbose");
     if options.has("members") {
         for group in &groups {
@@ -281,20 +279,21 @@ fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>)
             print::state(group, node, is_verbose, streams)?;
         }
     } else {
-        let mut tables = Vec::new();
-        for group in progress::over("groups' offsets read", &groups) {
-            tables.push(offsets(cluster, group)?);
-        }
-        for (group, rows) in groups.iter().zip(&tables) {
-            print::offsets(group, rows, is_verbose, streams)?;
+        let committed: Result<Vec<_>, _> = cluster.committed_of_each(&ids).into_values().collect();
+        let committed = committed.map_err(Exception::wrapped)?;
+        let assigned = groups.iter().flat_map(|group| &group.members).flat_map(|member| &member.assignment);
+        let all = BTreeSet::from_iter(assigned.chain(committed.iter().flat_map(Commits::keys)));
+        let all = Vec::from_iter(all.into_iter().map(|name| (name.clone(), LATEST)));
+        let ends = cluster.available_offsets(&all).map_err(Exception::wrapped)?;
+        for (group, committed) in groups.iter().zip(&committed) {
+            print::offsets(group, &offsets(group, committed, &ends), is_verbose, streams)?;
         }
     }
     Ok(())
 }
 
 /// A table row for each partition that is assigned or has a committed offset.
-fn offsets(cluster: &mut Cluster, group: &Described) -> Result<Vec<print::Row>, Exception> {
-    let committed = cluster.committed(&group.id).map_err(Exception::wrapped)?;
+fn offsets(group: &Described, committed: &Commits, ends: &Offsets) -> Vec<print::Row> {
     let mut owned: Vec<(Option<&kafka_client::admin::groups::Member>, Vec<PartitionName>)> = Vec::new();
     let mut members: Vec<_> = group.members.iter().filter(|member| !member.assignment.is_empty()).collect();
     members.sort_by_key(|member| std::cmp::Reverse(member.assignment.len()));
@@ -303,11 +302,8 @@ fn offsets(cluster: &mut Cluster, group: &Described) -> Result<Vec<print::Row>, 
         partitions.sort();
         owned.push((Some(member), partitions));
     }
-    let is_owned = |name: &PartitionName| owned.iter().any(|(_, partitions)| partitions.contains(name));
-    let orphans: Vec<PartitionName> = committed.keys().filter(|name| !is_owned(name)).cloned().collect();
-    owned.push((None, orphans));
-    let all = owned.iter().flat_map(|(_, partitions)| partitions.iter().map(|name| (name.clone(), LATEST)));
-    let ends = cluster.available_offsets(&all.collect::<Vec<_>>()).map_err(Exception::wrapped)?;
+    let assigned = BTreeSet::from_iter(group.members.iter().flat_map(|member| &member.assignment));
+    owned.push((None, committed.keys().filter(|name| !assigned.contains(name)).cloned().collect()));
     let mut rows = Vec::new();
     for (member, partitions) in owned {
         for name in partitions {
@@ -322,13 +318,15 @@ fn offsets(cluster: &mut Cluster, group: &Described) -> Result<Vec<print::Row>, 
             });
         }
     }
-    Ok(rows)
+    rows
 }
 
 fn delete(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let (mut deleted, mut failed) = (Vec::new(), Vec::new());
-    for id in progress::over("groups deleted", chosen(options, cluster)?) {
-        match cluster.delete_group(&id) {
+    let ids = chosen(options, cluster)?;
+    let mut results = cluster.delete_groups(&ids);
+    for (id, result) in ids.iter().filter_map(|id| results.remove_entry(id)) {
+        match result {
             Ok(()) => deleted.push(id),
             Err(exception) => failed.push((id, exception)),
         }
@@ -361,12 +359,14 @@ pub(crate) fn delete_offsets(
 ) -> Result<(), EarlyExit> {
     let mut results: BTreeMap<PartitionName, Option<Exception>> = BTreeMap::new();
     let mut partitions = BTreeSet::new();
+    let whole = BTreeSet::from_iter(topics.iter().map(String::as_str).filter(|topic| !topic.contains(':')));
+    let known = if whole.is_empty() { Vec::new() } else { cluster.topics(Some(&Vec::from_iter(whole)))? };
     for topic in topics {
         if topic.contains(':') {
             partitions.extend(reset::partitions_of(topic)?);
             continue;
         }
-        match cluster.topics(Some(&[topic]))?.first() {
+        match find_topic(&known, topic) {
             Some(found) if found.error_code == 0 => {
                 partitions.extend(found.partitions.iter().map(|row| (topic.clone(), row.index)));
             }
@@ -435,8 +435,9 @@ fn reset_offsets(
         kafka_client::warning::warn("ignoring --topic: --all-topics resets every topic of the group.");
     }
     let from_file = reset::read(options, &groups)?;
+    let described = cluster.describe_groups(&groups);
     for group in groups {
-        let state = match cluster.describe_group(&group) {
+        let state = match described[&group].clone() {
             Ok(described) => described.state,
             Err(exception) if exception.is("GroupIdNotFound") => "Dead".to_owned(),
             Err(exception) => return Err(exception.wrapped().into()),

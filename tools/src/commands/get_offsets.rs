@@ -2,7 +2,7 @@
 //! timestamp.
 
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
-use crate::cli::{EarlyExit, Outcome};
+use crate::cli::{EarlyExit, Outcome, given};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::offsets::{PartitionName, shown};
 use kafka_client::failure::Exception;
@@ -70,7 +70,7 @@ impl Rule {
 
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     options.require(&["bootstrap-server"])?;
-    crate::cli::given::check_servers(options.value("bootstrap-server").unwrap_or_default())?;
+    given::check_servers(options.value("bootstrap-server").unwrap_or_default())?;
     if options.has("topic-partitions") && (options.has("topic") || options.has("partitions")) {
         return Err(terse("--topic-partitions cannot be used with --topic or --partitions"));
     }
@@ -127,11 +127,12 @@ fn time(text: &str) -> Result<i64, EarlyExit> {
 
 fn rules(options: &Options) -> Result<Vec<Rule>, EarlyExit> {
     if let Some(text) = options.value("topic-partitions") {
-        return text.split(',').map(rule).collect();
+        // An empty element would stand for every topic.
+        return given::list(text).filter(|it| !it.trim().is_empty() || text.is_empty()).map(rule).collect();
     }
     let listed = options.value("partitions").filter(|text| !text.is_empty());
     let indexes: Result<Vec<i32>, _> =
-        listed.map(|text| text.split(',').map(str::parse).collect()).unwrap_or(Ok(Vec::new()));
+        listed.map(|text| given::list(text).map(str::parse).collect()).unwrap_or(Ok(Vec::new()));
     let indexes = indexes.map_err(|_| {
         let text = listed.unwrap_or_default();
         terse(format!(

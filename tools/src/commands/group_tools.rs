@@ -1,13 +1,14 @@
 //! The code that `share-groups` and `streams-groups` share: option checks, listing, deletion and tables.
 
 use crate::Streams;
-use crate::cli::EarlyExit;
 use crate::cli::options::{Opt, Options};
+use crate::cli::{EarlyExit, given};
 use crate::commands::consumer_groups::print_error;
 use kafka_client::admin::groups::Listed;
 use kafka_client::cluster::{Cluster, Route};
 use kafka_client::failure::Exception;
 use kafka_client::hashed;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 pub const ACTIONS: [&str; 5] = ["list", "describe", "delete", "reset-offsets", "delete-offsets"];
@@ -55,7 +56,7 @@ impl Kind {
         streams: &mut Streams<'_>,
     ) -> Result<(), EarlyExit> {
         let text = options.value("state").unwrap_or_default();
-        let states: Vec<&str> = text.split_terminator(',').map(str::trim).collect();
+        let states: Vec<&str> = given::list(text).map(str::trim).filter(|_| !text.is_empty()).collect();
         if !states.iter().all(|state| self.states.iter().any(|known| known.eq_ignore_ascii_case(state))) {
             return usage(&format!(
                 "Invalid state list '{text}'. Valid states are: {}",
@@ -79,9 +80,14 @@ impl Kind {
         missing: impl Fn(&str) -> Exception,
     ) -> Result<Deletions, Exception> {
         let listed: Vec<Listed> = cluster.list_groups(&[self.name], &[])?;
-        let mut results = Deletions::new();
-        for id in self.chosen(options, cluster)? {
-            let result = match listed.iter().find(|group| group.id == id) {
+        let ids = match options.has("all-groups") {
+            true => listed.iter().map(|group| group.id.clone()).collect(),
+            false => options.values("group").to_vec(),
+        };
+        let listed = BTreeMap::from_iter(listed.iter().map(|group| (&group.id, group)));
+        let (mut results, mut seen) = (Deletions::new(), BTreeSet::new());
+        for id in ids {
+            let result = match listed.get(&id) {
                 None => Err(missing(&id)),
                 Some(group) if group.state == "Empty" => Ok(()),
                 Some(_) => Err(Exception::kafka(
@@ -89,7 +95,7 @@ impl Kind {
                     format!("{} group '{id}' is not EMPTY.", self.name),
                 )),
             };
-            if results.iter().all(|(other, _)| *other != id) {
+            if seen.insert(id.clone()) {
                 results.push((id, result));
             }
         }
@@ -139,6 +145,21 @@ impl Kind {
         )?;
         streams.note(&exception.trace());
         Ok(())
+    }
+}
+
+/// The groups that have no error so far.
+pub fn deletable(results: &Deletions) -> Vec<&String> {
+    results.iter().filter(|(_, result)| result.is_ok()).map(|(id, _)| id).collect()
+}
+
+/// Deletes the groups that have no error so far.
+pub fn delete(cluster: &mut Cluster, results: &mut Deletions) {
+    let mut deleted = cluster.delete_groups(&deletable(results));
+    for (id, result) in results.iter_mut() {
+        if let Some(outcome) = deleted.remove(id) {
+            *result = outcome;
+        }
     }
 }
 

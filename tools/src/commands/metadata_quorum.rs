@@ -1,7 +1,7 @@
 //! `kafka-metadata-quorum.sh`: describes the KRaft quorum, and adds or removes voters.
 
 use crate::cli::options::{Command, Opt, Options};
-use crate::cli::{EarlyExit, Outcome, table};
+use crate::cli::{EarlyExit, Outcome, given, table};
 use crate::commands::cluster_tool::unregister;
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::entry_result;
@@ -325,7 +325,7 @@ fn listeners(config: &Props) -> Result<Vec<(String, String, u16)>, EarlyExit> {
         let found = known.iter().find(|(known, ..)| *known == name).cloned();
         found.ok_or_else(|| terse(format!("Cannot find information about controller listener name: {name}")))
     };
-    names.split(',').map(listener).collect()
+    given::list(names).map(listener).collect()
 }
 
 fn remove(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {

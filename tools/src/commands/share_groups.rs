@@ -8,7 +8,9 @@ use crate::commands::consumer_groups::print::{assignment, or_dash};
 use crate::commands::consumer_groups::{print_error, reset};
 use crate::commands::group_tools::{self, Kind, columns, usage};
 use crate::{Grammar, Streams, Tool, Uncaught};
+use kafka_client::admin::batches::only;
 use kafka_client::admin::offsets::PartitionName;
+use kafka_client::admin::share_groups::ShareOffsets;
 use kafka_client::cluster::Cluster;
 use kafka_client::failure::Exception;
 use protocol::client::share_group_describe::{DescribedGroup, Member};
@@ -120,10 +122,13 @@ fn check(options: &Options) -> Result<(), EarlyExit> {
 }
 
 fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
-    let ids: BTreeSet<String> = KIND.chosen(options, cluster)?.into_iter().collect();
-    let groups: Result<Vec<_>, _> = ids.iter().map(|id| cluster.describe_share_group(id)).collect();
+    let ids = KIND.chosen(options, cluster)?;
+    let groups: Result<Vec<_>, _> = cluster.describe_share_groups(&ids).into_values().collect();
+    let groups = groups.map_err(Exception::executed)?;
+    let has_offsets = !options.has("members") && !options.has("state");
+    let all_offsets = cluster.share_offsets_of_each(if has_offsets { &ids[..] } else { &[] });
     let is_verbose = options.has("verbose");
-    for group in groups.map_err(Exception::executed)? {
+    for group in groups {
         let id = &*group.group_id;
         if (options.has("members") || options.has("state")) && group.group_state == "Empty" {
             streams.note(&format!("\nShare group '{id}' has no active members.\n"));
@@ -134,17 +139,16 @@ fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>)
             () if options.has("state") => {
                 state(&group, group_tools::coordinator(cluster, id, "  ")?, is_verbose)
             }
-            () => offsets(cluster, id, is_verbose)?,
+            () => offsets(id, all_offsets[id].clone()?, is_verbose),
         };
         write!(streams.out, "\n{table}")?;
     }
     Ok(())
 }
 
-fn offsets(cluster: &mut Cluster, id: &str, is_verbose: bool) -> Result<String, Exception> {
-    let offsets = cluster.share_offsets(id)?;
+fn offsets(id: &str, offsets: ShareOffsets, is_verbose: bool) -> String {
     if offsets.is_empty() {
-        return Ok(format!("Share group '{id}' has no offset information.\n"));
+        return format!("Share group '{id}' has no offset information.\n");
     }
     let rows = offsets.into_iter().map(|((topic, index), at)| {
         [
@@ -164,7 +168,7 @@ fn offsets(cluster: &mut Cluster, id: &str, is_verbose: bool) -> Result<String, 
         ("START-OFFSET", 13),
         ("LAG", 0),
     ];
-    Ok(columns(head, if is_verbose { &[] } else { &["LEADER-EPOCH"] }, rows))
+    columns(head, if is_verbose { &[] } else { &["LEADER-EPOCH"] }, rows)
 }
 
 fn members(group: &DescribedGroup<'_>, is_verbose: bool) -> String {
@@ -221,9 +225,7 @@ fn delete(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -
     let missing =
         |id: &str| Exception::kafka("GroupIdNotFound", format!("Group '{id}' is not a share group."));
     let mut results = KIND.check_deletable(options, cluster, missing)?;
-    for (id, result) in results.iter_mut().filter(|(_, result)| result.is_ok()) {
-        *result = cluster.delete_group(id);
-    }
+    group_tools::delete(cluster, &mut results);
     KIND.print_deleted(&results, "", streams)
 }
 
@@ -269,7 +271,7 @@ fn reset_offsets(
     let id = only_group(options)?;
     options.warn_of_repeats(&SCENARIOS);
     let from_file = reset::read(options, &[id.to_owned()])?;
-    match cluster.describe_share_group(id) {
+    match only(cluster.describe_share_groups(&[id])) {
         Ok(group) if matches!(&*group.group_state, "Empty" | "Dead") => {}
         Ok(_) => return Err(EarlyExit::Stopped(format!("Share group '{id}' is not empty.\n"))),
         Err(exception) if exception.is("GroupIdNotFound") => {}

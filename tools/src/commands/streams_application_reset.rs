@@ -317,13 +317,16 @@ fn wanted(
     };
     if let Some(time) = time {
         let mut plan = list_offsets(cluster, partitions, time)?;
-        for (name, offset) in plan.iter_mut().filter(|(_, offset)| *offset < 0) {
+        let empty =
+            Vec::from_iter(plan.iter().filter(|(_, offset)| *offset < 0).map(|(name, _)| name.clone()));
+        let ends = list_offsets(cluster, &empty, LATEST)?;
+        for ((name, offset), (_, end)) in plan.iter_mut().filter(|(_, offset)| *offset < 0).zip(ends) {
             let (topic, index) = &*name;
             writeln!(
                 streams.out,
                 "Partition {index} from topic {topic} is empty, without a committed record. Falling back to latest known offset."
             )?;
-            *offset = list_offsets(cluster, std::slice::from_ref(name), LATEST)?[0].1;
+            *offset = end;
         }
         return Ok(plan);
     }
@@ -408,9 +411,9 @@ fn delete_topics(
     let which = if listed(options, "internal-topics").is_empty() { "inferred" } else { "specified" };
     writeln!(streams.out, "Deleting {which} internal topics {}", java::list_text(wanted))?;
     if !options.has("dry-run") {
-        let mut is_whole = true;
+        let (results, mut is_whole) = (cluster.delete_each_topic(wanted), true);
         for topic in wanted {
-            if let Err(exception) = cluster.delete_topics(std::slice::from_ref(topic)) {
+            if let Err(exception) = results[topic].clone() {
                 // Kafka's tool also continues with the other topics.
                 let trace = exception.executed().trace();
                 let _ = write!(streams.err, "ERROR: deleting topic {topic}\n{trace}");

@@ -4,7 +4,7 @@
 //! standard output and logged.
 
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
-use crate::cli::{EarlyExit, Outcome};
+use crate::cli::{EarlyExit, Outcome, given};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::configs::{DEFAULT, Entry, Resource};
 use kafka_client::admin::topics::{
@@ -18,7 +18,7 @@ use metadata::config::value::Value;
 use protocol::Uuid;
 use protocol::client::create_partitions::{CreatePartitionsAssignment, CreatePartitionsTopic};
 use protocol::client::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub static TOOL: Tool = Tool {
     name: "topics",
@@ -275,7 +275,7 @@ const INVALID_CONFIG: &str =
 fn assignments(options: &Options) -> Result<Vec<Vec<i32>>, Exception> {
     let text = options.value("replica-assignment").unwrap_or_default();
     let mut out: Vec<Vec<i32>> = Vec::new();
-    for part in text.split(',').filter(|_| !text.is_empty()) {
+    for part in given::list(text).filter(|_| !text.is_empty()) {
         let mut brokers = Vec::new();
         for id in part.split(':').map(str::trim) {
             brokers.push(id.parse().map_err(|_| Exception::number(id))?);
@@ -331,13 +331,15 @@ fn alter(options: &Options, cluster: &mut Cluster) -> Result<(), EarlyExit> {
     if topics.is_empty() {
         return Ok(());
     }
+    let assigned = if assignments.is_empty() { &[] } else { &topics[..] };
+    let described = cluster.describe_topics(assigned, PARTITIONS_PER_RESPONSE)?.into_iter();
+    let counts = BTreeMap::from_iter(described.map(|topic| (topic.name, topic.partitions.len())));
     let mut rows = Vec::new();
     for name in &topics {
         let new = if assignments.is_empty() {
             None
         } else {
-            let described = cluster.describe_topics(std::slice::from_ref(name), PARTITIONS_PER_RESPONSE)?;
-            let have = described.first().map_or(0, |topic| topic.partitions.len());
+            let have = counts.get(name).copied().unwrap_or(0);
             let new = assignments.iter().skip(have).cloned();
             Some(new.map(|broker_ids| CreatePartitionsAssignment { broker_ids }).collect())
         };
@@ -368,10 +370,10 @@ fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>)
             cluster.describe_topics(&names, limit.unwrap_or(PARTITIONS_PER_RESPONSE))?
         }
     };
-    let mut configs = Vec::new();
-    for topic in &topics {
-        configs.push(cluster.describe_configs(Resource::Topic, &topic.name, false)?);
-    }
+    let names = Vec::from_iter(topics.iter().map(|topic| &topic.name));
+    let mut configs = cluster.describe_configs_of_each(Resource::Topic, &names, false);
+    let configs: Vec<_> =
+        names.into_iter().filter_map(|name| configs.remove(name)).collect::<Result<_, _>>()?;
     let live: Vec<i32> = cluster.nodes()?.iter().map(|node| node.id).collect();
     let partitions: Vec<(String, i32)> = topics
         .iter()

@@ -9,7 +9,7 @@ use kafka_client::admin::entry_result;
 use kafka_client::admin::offsets::{PartitionName, shown};
 use kafka_client::admin::transactions::{description, failure_message, transactions};
 use kafka_client::calendar;
-use kafka_client::cluster::{Cluster, Route, checked};
+use kafka_client::cluster::{Cluster, Route, checked, find_leader};
 use kafka_client::failure::Exception;
 use protocol::client::describe_producers::{DescribeProducersRequest, ProducerState, TopicRequest};
 use protocol::client::init_producer_id::InitProducerIdRequest;
@@ -203,10 +203,13 @@ fn producers(
     broker: Option<i32>,
 ) -> Result<BTreeMap<PartitionName, Vec<ProducerState>>, Exception> {
     let mut by_broker: BTreeMap<i32, BTreeMap<&str, Vec<i32>>> = BTreeMap::new();
+    let mut names = Vec::from_iter(partitions.iter().map(|(topic, _)| topic.as_str()));
+    names.dedup();
+    let topics = if broker.is_none() { cluster.topics(Some(&names))? } else { Vec::new() };
     for (topic, index) in partitions {
         let node = match broker {
             Some(id) => id,
-            None => cluster.leader(topic, *index)?,
+            None => find_leader(&topics, topic, *index)?,
         };
         by_broker.entry(node).or_default().entry(topic).or_default().push(*index);
     }

@@ -32,6 +32,7 @@ mod stdout_errors;
 mod stock_config;
 mod storage_tool;
 mod tiered;
+mod tool_costs;
 mod tools;
 mod transactions;
 mod volume;

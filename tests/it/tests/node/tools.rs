@@ -112,3 +112,29 @@ fn a_port_inside_a_longer_number_is_not_replaced() {
     let line = "max=2147483639 at localhost:21474, 21474";
     assert_eq!(script::named(line, "21474", "PORT"), "max=2147483639 at localhost:PORT, PORT");
 }
+
+#[test]
+fn a_final_comma_of_a_list_is_ignored() {
+    let mut node = Node::up("commas", &[]);
+    for topic in ["t", "other"] {
+        node.tool(&format!("topics --create --topic {topic} --replica-assignment 1,1,"));
+        node.wait_for_leaders(topic, 2);
+    }
+    for list in ["--topic-partitions t:0,", "--topic-partitions ,t:0,,", "--topic t --partitions 0,"] {
+        assert_eq!(node.tool(&format!("get-offsets {list}")), "t:0:0\n");
+    }
+    node.tool("consumer-groups --reset-offsets --group g --to-latest --execute --topic t:0,1,");
+    let topics = node.folder().file("topics.json", r#"{"version": 1, "topics": [{"topic": "t"}]}"#);
+    for line in [
+        "consumer-groups --list --state empty".to_owned(),
+        "consumer-groups --list --type classic".to_owned(),
+        "share-groups --list --state empty".to_owned(),
+        "consumer-groups --reset-offsets --group g --to-latest --dry-run --topic t:1".to_owned(),
+        format!(
+            "reassign-partitions --generate --topics-to-move-json-file {} --broker-list 1",
+            topics.display()
+        ),
+    ] {
+        assert_eq!(node.tool(&format!("{line},")), node.tool(&line));
+    }
+}

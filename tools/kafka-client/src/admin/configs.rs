@@ -1,5 +1,6 @@
 //! Describes, alters and lists the configs of topics, brokers, groups and client metrics.
 
+use super::batches::{ByName, Entries, only};
 use super::entry_result;
 use crate::cluster::{Cluster, Route, checked};
 use crate::failure::Exception;
@@ -8,6 +9,7 @@ use protocol::client::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
 use protocol::client::list_config_resources::ListConfigResourcesRequest;
+use std::collections::BTreeMap;
 
 /// The config resource type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -66,41 +68,44 @@ fn at(resource: Resource, name: &str) -> Route<'static> {
     }
 }
 
-/// These configs of one resource, or all of them.
+/// A key, its operation and its value.
+pub type Change = (String, Op, Option<String>);
+
+/// These configs of each resource, or all of them.
 pub fn describe(
     connection: &mut client::Connection,
     resource: Resource,
-    name: &str,
+    names: &[&str],
     keys: Option<&[&str]>,
     with_synonyms: bool,
-) -> Result<Result<Vec<Entry>, Exception>, client::Error> {
+) -> Result<Entries<Vec<Entry>>, client::Error> {
+    let resources = names.iter().map(|&name| DescribeConfigsResource {
+        resource_type: resource as i8,
+        resource_name: name.into(),
+        configuration_keys: keys.map(|keys| keys.iter().map(|&key| key.into()).collect()),
+    });
     let request = DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type: resource as i8,
-            resource_name: name.into(),
-            configuration_keys: keys.map(|keys| keys.iter().map(|&key| key.into()).collect()),
-        }],
+        resources: resources.collect(),
         include_synonyms: with_synonyms,
         include_documentation: false,
     };
-    let response = connection.call_highest(&request)?;
-    let result = response.results.first().ok_or(client::Error::Missing("resource"))?;
-    if let Err(exception) = entry_result(result.error_code, result.error_message.as_deref())? {
-        return Ok(Err(exception));
-    }
     let owned = |text: &Option<std::borrow::Cow<'_, str>>| text.as_deref().map(str::to_owned);
-    let entries = result.configs.iter().map(|config| Entry {
-        name: config.name.to_string(),
-        value: owned(&config.value),
-        source: config.config_source,
-        is_sensitive: config.is_sensitive,
-        synonyms: config
-            .synonyms
-            .iter()
-            .map(|synonym| (synonym.name.to_string(), owned(&synonym.value), synonym.source))
-            .collect(),
+    let results = connection.call_highest(&request)?.results.into_iter().map(|result| {
+        let entries = result.configs.iter().map(|config| Entry {
+            name: config.name.to_string(),
+            value: owned(&config.value),
+            source: config.config_source,
+            is_sensitive: config.is_sensitive,
+            synonyms: config
+                .synonyms
+                .iter()
+                .map(|synonym| (synonym.name.to_string(), owned(&synonym.value), synonym.source))
+                .collect(),
+        });
+        let checked = entry_result(result.error_code, result.error_message.as_deref());
+        (result.resource_name.to_string(), checked.map(|it| it.map(|()| entries.collect())))
     });
-    Ok(Ok(entries.collect()))
+    Ok(results.collect())
 }
 
 impl Cluster {
@@ -111,9 +116,21 @@ impl Cluster {
         name: &str,
         with_synonyms: bool,
     ) -> Result<Vec<Entry>, Exception> {
-        self.call("describeConfigs", at(resource, name), |connection| {
-            describe(connection, resource, name, None, with_synonyms)
-        })?
+        only(self.call_for_each("describeConfigs", at(resource, name), &[name], |connection, names| {
+            describe(connection, resource, names, None, with_synonyms)
+        }))
+    }
+
+    /// Like `describe_configs`, for resources that any broker describes.
+    pub fn describe_configs_of_each(
+        &mut self,
+        resource: Resource,
+        names: &[impl AsRef<str>],
+        with_synonyms: bool,
+    ) -> ByName<Vec<Entry>> {
+        self.call_for_each("describeConfigs", Route::Any, names, |connection, names| {
+            describe(connection, resource, names, None, with_synonyms)
+        })
     }
 
     /// Alters the configs of one resource atomically.
@@ -121,32 +138,51 @@ impl Cluster {
         &mut self,
         resource: Resource,
         name: &str,
-        changes: &[(String, Op, Option<String>)],
+        changes: &[Change],
     ) -> Result<(), Exception> {
-        let change = |(name, op, value): &(String, Op, Option<String>)| AlterableConfig {
-            name: name.clone().into(),
-            config_operation: *op as i8,
-            value: value.clone().map(Into::into),
-        };
-        let request = IncrementalAlterConfigsRequest {
-            resources: vec![AlterConfigsResource {
-                resource_type: resource as i8,
-                resource_name: name.into(),
-                configs: changes.iter().map(change).collect(),
-            }],
-            validate_only: false,
-        };
         // Controllers do not forward requests, and the active controller stores every broker's configs. Only
         // log levels are local to a node.
         let at = match resource {
             Resource::Broker if self.uses_controllers() => Route::Controller,
             _ => at(resource, name),
         };
-        self.call("incrementalAlterConfigs", at, |connection| {
-            let response = connection.call_highest(&request)?;
-            let result = response.responses.first().ok_or(client::Error::Missing("resource"))?;
-            entry_result(result.error_code, result.error_message.as_deref())
-        })?
+        only(self.alter_configs_at(at, resource, &[name], |_| changes))
+    }
+
+    /// Alters the configs of each topic atomically.
+    pub fn alter_topic_configs(&mut self, changes: &BTreeMap<&str, Vec<Change>>) -> ByName<()> {
+        self.alter_configs_at(Route::Any, Resource::Topic, &Vec::from_iter(changes.keys()), |name| {
+            &changes[name]
+        })
+    }
+
+    fn alter_configs_at<'c>(
+        &mut self,
+        at: Route<'_>,
+        resource: Resource,
+        names: &[impl AsRef<str>],
+        changes: impl Fn(&str) -> &'c [Change],
+    ) -> ByName<()> {
+        let change = |(name, op, value): &'c Change| AlterableConfig {
+            name: name.as_str().into(),
+            config_operation: *op as i8,
+            value: value.as_deref().map(Into::into),
+        };
+        self.call_for_each("incrementalAlterConfigs", at, names, |connection, names| {
+            let resources = names.iter().map(|&name| AlterConfigsResource {
+                resource_type: resource as i8,
+                resource_name: name.into(),
+                configs: changes(name).iter().map(change).collect(),
+            });
+            let request =
+                IncrementalAlterConfigsRequest { resources: resources.collect(), validate_only: false };
+            let results = connection.call_highest(&request)?.responses.into_iter();
+            Ok(results
+                .map(|it| {
+                    (it.resource_name.to_string(), entry_result(it.error_code, it.error_message.as_deref()))
+                })
+                .collect())
+        })
     }
 
     /// Lists the names of the config resources of one type.

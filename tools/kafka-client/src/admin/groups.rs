@@ -1,5 +1,6 @@
 //! Admin calls for groups: list, describe and delete groups, their members and their committed offsets.
 
+use super::batches::{ByName, NAMES_COUNT_MAX, OFFSETS_GROUPS_COUNT_MAX, only};
 use super::entry_result;
 use super::offsets::PartitionName;
 use crate::cluster::{Cluster, Route, checked};
@@ -135,7 +136,7 @@ impl Cluster {
             Exception::new("org.apache.kafka.common.KafkaException", why).because(cause)
         })?;
         for node in nodes {
-            let groups = self.call("listGroups", Route::Broker(node.id), list)?;
+            let groups = self.call("listGroups", Route::Broker(node.id), |it| list_of_kinds(it, kinds))?;
             out.extend(
                 groups
                     .into_iter()
@@ -149,53 +150,80 @@ impl Cluster {
 
     /// Describes a KIP-848 or classic consumer group.
     pub fn describe_group(&mut self, id: &str) -> Result<Described, Exception> {
-        let request =
-            ConsumerGroupDescribeRequest { group_ids: vec![id.into()], include_authorized_operations: false };
-        let coordinator = self.coordinator(Route::Group(id))?;
-        let newer = self.call("describeConsumerGroups", Route::Group(id), |connection| {
-            match connection.version(ApiKey::ConsumerGroupDescribe, i16::MAX) {
-                Err(Error::NoVersion(_)) => return Ok(Ok(None)),
-                known => known.map(drop)?,
-            }
-            let response = connection.call_highest(&request)?;
-            let group = response.groups.first().ok_or(Error::Missing("group"))?;
-            // The group may be a classic group.
-            if matches!(group.error_code, GROUP_ID_NOT_FOUND | UNSUPPORTED_VERSION) {
-                return Ok(Ok(None));
-            }
-            if let Err(exception) = entry_result(group.error_code, group.error_message.as_deref())? {
-                return Ok(Err(exception));
-            }
-            Ok(Ok(Some(Described::of_consumer(group, coordinator))))
-        })??;
-        match newer {
-            Some(group) => Ok(group),
-            None => self.describe_classic_group(id, coordinator),
-        }
+        only(self.describe_groups(&[id]))
     }
 
-    fn describe_classic_group(&mut self, id: &str, coordinator: i32) -> Result<Described, Exception> {
-        let request = DescribeGroupsRequest { groups: vec![id.into()], include_authorized_operations: false };
-        self.call("describeConsumerGroups", Route::Group(id), |connection| {
-            let response = connection.call_highest(&request)?;
-            let group = response.groups.first().ok_or(Error::Missing("group"))?;
-            if let Err(exception) = entry_result(group.error_code, group.error_message.as_deref())? {
-                return Ok(Err(exception));
+    pub fn describe_groups(&mut self, ids: &[impl AsRef<str>]) -> ByName<Described> {
+        let all = (ids, NAMES_COUNT_MAX);
+        let newer =
+            self.call_coordinators("describeConsumerGroups", Route::Group, all, |connection, ids, node| {
+                match connection.version(ApiKey::ConsumerGroupDescribe, i16::MAX) {
+                    Err(Error::NoVersion(_)) => {
+                        return Ok(ids.iter().map(|&id| (id.into(), Ok(Ok(None)))).collect());
+                    }
+                    known => known.map(drop)?,
+                }
+                let group_ids = ids.iter().map(|&id| id.into()).collect();
+                let request =
+                    ConsumerGroupDescribeRequest { group_ids, include_authorized_operations: false };
+                let groups = connection.call_highest(&request)?.groups.into_iter().map(|group| {
+                    let result = match group.error_code {
+                        // The group may be a classic group.
+                        GROUP_ID_NOT_FOUND | UNSUPPORTED_VERSION => Ok(Ok(None)),
+                        code => entry_result(code, group.error_message.as_deref())
+                            .map(|it| it.map(|()| Some(Described::of_consumer(&group, node)))),
+                    };
+                    (group.group_id.into_owned(), result)
+                });
+                Ok(groups.collect())
+            });
+        let others = newer.iter().filter(|(_, group)| matches!(group, Ok(None))).map(|(id, _)| id);
+        let mut groups = self.describe_classic_groups(&Vec::from_iter(others));
+        groups.extend(newer.into_iter().filter_map(|(id, group)| Some((id, group.transpose()?))));
+        // A retry may have gone to another coordinator.
+        let found = Vec::from_iter(ids.iter().map(AsRef::as_ref).filter(|id| groups[*id].is_ok()));
+        for (id, node) in self.coordinators(Route::Group(""), &found) {
+            if let (Some(Ok(group)), Ok(node)) = (groups.get_mut(&id), node) {
+                group.coordinator = node;
             }
-            if !matches!(&*group.protocol_type, "" | "consumer") {
-                let why = format!("GroupId {id} is not a consumer group ({}).", group.protocol_type);
-                return Ok(Err(Exception::argument(why)));
-            }
-            Ok(Ok(Described::of_classic(group, coordinator, &|_, _| true)))
-        })?
+        }
+        groups
+    }
+
+    fn describe_classic_groups(&mut self, ids: &[&String]) -> ByName<Described> {
+        let all = (ids, NAMES_COUNT_MAX);
+        self.call_coordinators("describeConsumerGroups", Route::Group, all, |connection, ids, node| {
+            let groups = ids.iter().map(|&id| id.into()).collect();
+            let request = DescribeGroupsRequest { groups, include_authorized_operations: false };
+            let groups = connection.call_highest(&request)?.groups.into_iter().map(|group| {
+                let (id, protocol) = (group.group_id.to_string(), &*group.protocol_type);
+                let described = |()| match protocol {
+                    "" | "consumer" => Ok(Described::of_classic(&group, node, &|_, _| true)),
+                    _ => Err(Exception::argument(format!(
+                        "GroupId {id} is not a consumer group ({protocol})."
+                    ))),
+                };
+                let result = entry_result(group.error_code, group.error_message.as_deref())
+                    .map(|it| it.and_then(described));
+                (id, result)
+            });
+            Ok(groups.collect())
+        })
     }
 
     /// Fetches all committed offsets of a group.
     pub fn committed(&mut self, group: &str) -> Result<Commits, Exception> {
-        self.call("listConsumerGroupOffsets", Route::Group(group), |connection| {
-            let (_, code, commits) = commits(connection, &[group])?.pop().ok_or(Error::Missing("group"))?;
-            Ok(entry_result(code, None)?.map(|()| commits))
-        })?
+        only(self.committed_of_each(&[group]))
+    }
+
+    pub fn committed_of_each(&mut self, groups: &[impl AsRef<str>]) -> ByName<Commits> {
+        let all = (groups, OFFSETS_GROUPS_COUNT_MAX);
+        self.call_coordinators("listConsumerGroupOffsets", Route::Group, all, |connection, ids, _| {
+            let groups = commits(connection, ids)?.into_iter();
+            Ok(groups
+                .map(|(id, code, commits)| (id, entry_result(code, None).map(|it| it.map(|()| commits))))
+                .collect())
+        })
     }
 
     /// Commits offsets for an empty group. Returns the first error.
@@ -296,18 +324,31 @@ impl Cluster {
 
     /// Deletes an empty group.
     pub fn delete_group(&mut self, group: &str) -> Result<(), Exception> {
-        let request = DeleteGroupsRequest { groups_names: vec![group.into()] };
-        self.call("deleteConsumerGroups", Route::Group(group), |connection| {
-            let response = connection.call_highest(&request)?;
-            let result = response.results.first().ok_or(Error::Missing("group"))?;
-            entry_result(result.error_code, result.error_message.as_deref())
-        })?
+        only(self.delete_groups(&[group]))
+    }
+
+    pub fn delete_groups(&mut self, groups: &[impl AsRef<str>]) -> ByName<()> {
+        let all = (groups, NAMES_COUNT_MAX);
+        self.call_coordinators("deleteConsumerGroups", Route::Group, all, |connection, ids, _| {
+            let request = DeleteGroupsRequest { groups_names: ids.iter().map(|&id| id.into()).collect() };
+            let results = connection.call_highest(&request)?.results.into_iter();
+            Ok(results
+                .map(|it| (it.group_id.to_string(), entry_result(it.error_code, it.error_message.as_deref())))
+                .collect())
+        })
     }
 }
 
 /// The groups that one broker coordinates.
 pub fn list(connection: &mut Connection) -> Result<Vec<Listed>, Error> {
-    let response = connection.call_highest(&ListGroupsRequest::default())?;
+    list_of_kinds(connection, &[])
+}
+
+/// Brokers before version 5 return all kinds.
+fn list_of_kinds(connection: &mut Connection, kinds: &[&str]) -> Result<Vec<Listed>, Error> {
+    let version = connection.version(ApiKey::ListGroups, i16::MAX)?;
+    let types_filter = kinds.iter().filter(|_| version >= 5).map(|&kind| kind.into()).collect();
+    let response = connection.call(&ListGroupsRequest { types_filter, ..Default::default() }, version)?;
     checked(response.error_code, None)?;
     let groups = response.groups.iter().map(|group| Listed {
         id: group.group_id.to_string(),

@@ -1,6 +1,6 @@
 //! ListOffsets and DeleteRecords, routed to the partition leaders.
 
-use crate::cluster::{Cluster, Route};
+use crate::cluster::{Cluster, Route, find_topic};
 use crate::failure::Exception;
 use client::{Connection, Error};
 use protocol::ErrorCode;
@@ -111,8 +111,8 @@ impl Cluster {
             let mut by_leader: BTreeMap<i32, Vec<(PartitionName, i64)>> = BTreeMap::new();
             let mut later = Vec::new();
             for (name, value) in open {
-                let topic = topics.iter().find(|topic| topic.name == name.0);
-                let row = topic.and_then(|topic| topic.partitions.iter().find(|row| row.index == name.1));
+                let topic = find_topic(&topics, &name.0);
+                let row = topic.and_then(|topic| topic.partition(name.1));
                 match (row, topic.map_or(UNKNOWN, |topic| topic.error_code)) {
                     (Some(row), 0) if row.leader >= 0 => {
                         by_leader.entry(row.leader).or_default().push((name, value));

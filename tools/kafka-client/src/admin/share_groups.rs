@@ -1,5 +1,6 @@
 //! Share groups: their members, and the start offsets of their share-partitions.
 
+use super::batches::{ByName, NAMES_COUNT_MAX, OFFSETS_GROUPS_COUNT_MAX, only};
 use super::entry_result;
 use super::offsets::PartitionName;
 use crate::cluster::{Cluster, Route};
@@ -13,7 +14,7 @@ use protocol::client::delete_share_group_offsets::{
 };
 use protocol::client::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
-    DescribeShareGroupOffsetsResponsePartition,
+    DescribeShareGroupOffsetsResponseGroup, DescribeShareGroupOffsetsResponsePartition,
 };
 use protocol::client::share_group_describe::{DescribedGroup, ShareGroupDescribeRequest};
 use std::collections::BTreeMap;
@@ -38,40 +39,41 @@ impl ShareOffset {
     }
 }
 
+/// Every share-partition that a group has state for.
+pub type ShareOffsets = BTreeMap<PartitionName, ShareOffset>;
+
 impl Cluster {
-    pub fn describe_share_group(&mut self, id: &str) -> Result<DescribedGroup<'static>, Exception> {
-        let request =
-            ShareGroupDescribeRequest { group_ids: vec![id.into()], include_authorized_operations: false };
-        self.call("describeShareGroups", Route::Group(id), |connection| {
-            let group = connection.call_highest(&request)?.groups.pop().ok_or(Error::Missing("group"))?;
-            Ok(entry_result(group.error_code, group.error_message.as_deref())?.map(|()| group.into_owned()))
-        })?
+    pub fn describe_share_groups(&mut self, ids: &[impl AsRef<str>]) -> ByName<DescribedGroup<'static>> {
+        self.call_coordinators(
+            "describeShareGroups",
+            Route::Group,
+            (ids, NAMES_COUNT_MAX),
+            |connection, ids, _| {
+                let group_ids = ids.iter().map(|&id| id.into()).collect();
+                let request = ShareGroupDescribeRequest { group_ids, include_authorized_operations: false };
+                let groups = connection.call_highest(&request)?.groups.into_iter().map(|group| {
+                    let checked = entry_result(group.error_code, group.error_message.as_deref());
+                    (group.group_id.to_string(), checked.map(|it| it.map(|()| group.into_owned())))
+                });
+                Ok(groups.collect())
+            },
+        )
     }
 
-    /// Every share-partition that the group has state for.
-    pub fn share_offsets(&mut self, id: &str) -> Result<BTreeMap<PartitionName, ShareOffset>, Exception> {
-        let groups = vec![DescribeShareGroupOffsetsRequestGroup { group_id: id.into(), topics: None }];
-        let request = DescribeShareGroupOffsetsRequest { groups };
-        self.call("describeShareGroupOffsets", Route::Group(id), |connection| {
-            let group = connection.call_highest(&request)?.groups.pop().ok_or(Error::Missing("group"))?;
-            if let Err(exception) = entry_result(group.error_code, group.error_message.as_deref())? {
-                return Ok(Err(exception));
-            }
-            let mut offsets = BTreeMap::new();
-            for topic in &group.topics {
-                for entry in &topic.partitions {
-                    // Kafka's client leaves out a partition with an error, too.
-                    if entry_result(entry.error_code, entry.error_message.as_deref())?.is_err() {
-                        continue;
-                    }
-                    offsets.insert(
-                        (topic.topic_name.to_string(), entry.partition_index),
-                        ShareOffset::of(entry),
-                    );
-                }
-            }
-            Ok(Ok(offsets))
-        })?
+    pub fn share_offsets(&mut self, id: &str) -> Result<ShareOffsets, Exception> {
+        only(self.share_offsets_of_each(&[id]))
+    }
+
+    pub fn share_offsets_of_each(&mut self, ids: &[impl AsRef<str>]) -> ByName<ShareOffsets> {
+        let all = (ids, OFFSETS_GROUPS_COUNT_MAX);
+        self.call_coordinators("describeShareGroupOffsets", Route::Group, all, |connection, ids, _| {
+            let groups = ids
+                .iter()
+                .map(|&id| DescribeShareGroupOffsetsRequestGroup { group_id: id.into(), topics: None });
+            let response =
+                connection.call_highest(&DescribeShareGroupOffsetsRequest { groups: groups.collect() })?;
+            Ok(response.groups.iter().map(|group| (group.group_id.to_string(), offsets_of(group))).collect())
+        })
     }
 
     /// Sets start offsets of an empty group, which is created if need be. Returns the first error.
@@ -122,4 +124,22 @@ impl Cluster {
             Ok(Ok(results))
         })?
     }
+}
+
+fn offsets_of(
+    group: &DescribeShareGroupOffsetsResponseGroup<'_>,
+) -> Result<Result<ShareOffsets, Exception>, Error> {
+    if let Err(exception) = entry_result(group.error_code, group.error_message.as_deref())? {
+        return Ok(Err(exception));
+    }
+    let mut offsets = BTreeMap::new();
+    for topic in &group.topics {
+        for entry in &topic.partitions {
+            // Kafka's client leaves out a partition with an error, too.
+            if entry_result(entry.error_code, entry.error_message.as_deref())?.is_ok() {
+                offsets.insert((topic.topic_name.to_string(), entry.partition_index), ShareOffset::of(entry));
+            }
+        }
+    }
+    Ok(Ok(offsets))
 }

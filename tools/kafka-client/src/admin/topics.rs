@@ -1,5 +1,6 @@
 //! Admin calls for topics: create, describe, delete, add partitions, and list reassignments.
 
+use super::batches::ByName;
 use super::entry_result;
 use crate::cluster::{Cluster, Route, checked};
 use crate::failure::Exception;
@@ -77,7 +78,9 @@ impl Cluster {
                     return Err(Exception::of_code(topic.error_code, None));
                 }
                 let partitions = topic.partitions.into_iter().map(partition);
-                match out.iter_mut().find(|known| known.name == name) {
+                // Only the cursor's topic is continued.
+                let is_continued = cursor.as_ref().is_some_and(|(continued, _)| *continued == name);
+                match out.iter_mut().rev().take_while(|_| is_continued).find(|known| known.name == name) {
                     Some(known) => known.partitions.extend(partitions),
                     None => out.push(Described {
                         name,
@@ -162,30 +165,29 @@ impl Cluster {
 
     /// Deletes topics. Returns the first error.
     pub fn delete_topics(&mut self, names: &[String]) -> Result<(), Exception> {
+        self.delete_each_topic(names).into_values().collect()
+    }
+
+    pub fn delete_each_topic(&mut self, names: &[impl AsRef<str>]) -> ByName<()> {
         use protocol::client::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
-        if names.is_empty() {
-            return Ok(());
-        }
-        self.call("deleteTopics", Route::Controller, |connection| {
+        self.call_for_each("deleteTopics", Route::Controller, names, |connection, names| {
             // Up to version 5 the request has a plain list of topic names.
             let is_plain = connection.version(ApiKey::DeleteTopics, i16::MAX)? <= 5;
             let mut request = DeleteTopicsRequest { timeout_ms: 30_000, ..Default::default() };
             if is_plain {
-                request.topic_names = names.iter().map(|name| name.as_str().into()).collect();
+                request.topic_names = names.iter().map(|&name| name.into()).collect();
             } else {
                 request.topics = names
                     .iter()
-                    .map(|name| DeleteTopicState { name: Some(name.as_str().into()), topic_id: Uuid::ZERO })
+                    .map(|&name| DeleteTopicState { name: Some(name.into()), topic_id: Uuid::ZERO })
                     .collect();
             }
-            let response = connection.call_highest(&request)?;
-            for topic in &response.responses {
-                if let Err(exception) = entry_result(topic.error_code, topic.error_message.as_deref())? {
-                    return Ok(Err(exception));
-                }
-            }
-            Ok(Ok(()))
-        })?
+            let topics = connection.call_highest(&request)?.responses.into_iter().map(|topic| {
+                let result = entry_result(topic.error_code, topic.error_message.as_deref());
+                (topic.name.unwrap_or_default().into_owned(), result)
+            });
+            Ok(topics.collect())
+        })
     }
 }
 

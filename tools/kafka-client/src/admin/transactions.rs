@@ -1,11 +1,12 @@
 //! ListTransactions, DescribeTransactions, and the detection of hanging transactions (KIP-664).
 
+use super::batches::{ByName, NAMES_COUNT_MAX, only};
 use super::entry_result;
 use super::offsets::PartitionName;
 use crate::cluster::{Cluster, Route};
 use crate::failure::Exception;
 use protocol::client::describe_producers::ProducerState;
-use protocol::client::describe_transactions::DescribeTransactionsRequest;
+use protocol::client::describe_transactions::{DescribeTransactionsRequest, TransactionState};
 use protocol::client::list_transactions::ListTransactionsRequest;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -58,29 +59,42 @@ pub fn transactions(
 }
 
 pub fn description(cluster: &mut Cluster, id: &str) -> Result<Described, Exception> {
-    let request = DescribeTransactionsRequest { transactional_ids: vec![id.into()] };
-    cluster.call("describeTransactions", Route::Transaction(id), |connection| {
-        let response = connection.call_highest(&request)?;
-        let state = response.transaction_states.first().ok_or(client::Error::Missing("transaction"))?;
-        if let Err(exception) = entry_result(state.error_code, None)? {
-            let is_absent = exception.is("TransactionalIdNotFound");
-            let why = format!(
-                "DescribeTransactions request for transactionalId `{id}` failed because the ID could not be found"
-            );
-            return Ok(Err(if is_absent { Exception::kafka("TransactionalIdNotFound", why) } else { exception }));
-        }
-        let topics = state.topics.iter();
-        Ok(Ok(Described {
-            producer_id: state.producer_id,
-            producer_epoch: state.producer_epoch,
-            state: state.transaction_state.to_string(),
-            timeout_ms: state.transaction_timeout_ms,
-            start_ms: state.transaction_start_time_ms,
-            partitions: topics
-                .flat_map(|topic| topic.partitions.iter().map(|index| (topic.topic.to_string(), *index)))
-                .collect(),
-        }))
-    })?
+    only(descriptions(cluster, &[id]))
+}
+
+fn descriptions(cluster: &mut Cluster, ids: &[impl AsRef<str>]) -> ByName<Described> {
+    cluster.call_coordinators(
+        "describeTransactions",
+        Route::Transaction,
+        (ids, NAMES_COUNT_MAX),
+        |connection, ids, _| {
+            let request =
+                DescribeTransactionsRequest { transactional_ids: ids.iter().map(|&id| id.into()).collect() };
+            let states = connection.call_highest(&request)?.transaction_states;
+            Ok(states.iter().map(|state| (state.transactional_id.to_string(), described(state))).collect())
+        },
+    )
+}
+
+fn described(state: &TransactionState<'_>) -> Result<Result<Described, Exception>, client::Error> {
+    if let Err(exception) = entry_result(state.error_code, None)? {
+        let (id, is_absent) = (&state.transactional_id, exception.is("TransactionalIdNotFound"));
+        let why = format!(
+            "DescribeTransactions request for transactionalId `{id}` failed because the ID could not be found"
+        );
+        return Ok(Err(if is_absent { Exception::kafka("TransactionalIdNotFound", why) } else { exception }));
+    }
+    let topics = state.topics.iter();
+    Ok(Ok(Described {
+        producer_id: state.producer_id,
+        producer_epoch: state.producer_epoch,
+        state: state.transaction_state.to_string(),
+        timeout_ms: state.transaction_timeout_ms,
+        start_ms: state.transaction_start_time_ms,
+        partitions: topics
+            .flat_map(|topic| topic.partitions.iter().map(|index| (topic.topic.to_string(), *index)))
+            .collect(),
+    }))
 }
 
 /// Whether a producer has an open transaction, and has not written for longer than a transaction may last.
@@ -110,15 +124,16 @@ pub fn hanging(
         .into_iter()
         .map(|row| (row.producer_id, row.id))
         .collect();
-    let mut known: BTreeMap<i64, Vec<PartitionName>> = BTreeMap::new();
+    let described = descriptions(cluster, &Vec::from_iter(ids.values()));
+    let mut known: BTreeMap<i64, BTreeSet<&PartitionName>> = BTreeMap::new();
     for (producer, id) in &ids {
-        match description(cluster, id) {
-            Ok(found) => drop(known.insert(*producer, found.partitions)),
+        match &described[id] {
+            Ok(found) => drop(known.insert(*producer, found.partitions.iter().collect())),
             Err(exception) if exception.is("TransactionalIdNotFound") => {}
             Err(exception) => {
                 return Err(failure_message(
                     &format!("Failed to describe {} transactions", ids.len()),
-                    &exception,
+                    exception,
                 ));
             }
         }

@@ -6,7 +6,7 @@ use kafka_client::admin::configs::{Entry, Op, Resource, SOURCES};
 use kafka_client::cluster::Cluster;
 use kafka_client::failure::Exception;
 use kafka_client::hashed;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The resource type of an entity type, and the config source of its dynamic configs.
 fn resource(kind: &str, name: &str) -> (Resource, Option<&'static str>) {
@@ -24,16 +24,12 @@ fn source(number: i8) -> &'static str {
     usize::try_from(number).ok().and_then(|number| SOURCES.get(number)).unwrap_or(&SOURCES[0])
 }
 
-/// The dynamic configs, sorted by name. `all` adds static and default values.
-fn configs(cluster: &mut Cluster, kind: &str, name: &str, all: bool) -> Result<Vec<Entry>, Exception> {
-    if kind == "topics" {
-        check_topic(name)?;
-    }
-    let (resource, dynamic) = resource(kind, name);
-    let mut entries = cluster.describe_configs(resource, name, true).map_err(Exception::executed)?;
+/// The dynamic configs among `entries`, sorted by name. `all` adds static and default values.
+fn shown(mut entries: Vec<Entry>, kind: &str, name: &str, all: bool) -> Vec<Entry> {
+    let (_, dynamic) = resource(kind, name);
     entries.retain(|entry| all || dynamic.is_none_or(|dynamic| source(entry.source) == dynamic));
     entries.sort_by(|a, b| a.name.cmp(&b.name));
-    Ok(entries)
+    entries
 }
 
 /// Rejects an invalid topic name.
@@ -81,7 +77,8 @@ fn all(cluster: &mut Cluster, kind: &str) -> Result<Vec<String>, Exception> {
         let buckets = hashed::buckets_grown_to(names.len());
         hashed::sort(&mut names, buckets, |name| hashed::text(name));
     }
-    more.retain(|name| !names.contains(name));
+    let listed = BTreeSet::from_iter(&names);
+    more.retain(|name| !listed.contains(name));
     names.extend(more);
     Ok(names)
 }
@@ -116,6 +113,11 @@ pub(super) fn describe(
             vec![name.to_owned()]
         }
     };
+    // Each broker describes itself.
+    let (resource, _) = resource(kind, "");
+    let is_batched = names.len() > 1 && !matches!(resource, Resource::Broker | Resource::BrokerLogger);
+    let mut batched =
+        cluster.describe_configs_of_each(resource, if is_batched { &names[..] } else { &[] }, true);
     for name in &names {
         if name.is_empty() {
             writeln!(streams.out, "Default configs for {kind} in the cluster are:")?;
@@ -123,7 +125,11 @@ pub(super) fn describe(
             let which = if with_all { "All" } else { "Dynamic" };
             writeln!(streams.out, "{which} configs for {singular} {name} are:")?;
         }
-        for entry in configs(cluster, kind, name, with_all)? {
+        if kind == "topics" {
+            check_topic(name)?;
+        }
+        let entries = batched.remove(name).unwrap_or_else(|| cluster.describe_configs(resource, name, true));
+        for entry in shown(entries.map_err(Exception::executed)?, kind, name, with_all) {
             let or_null = |value: &Option<String>| value.clone().unwrap_or_else(|| "null".to_owned());
             let synonyms: Vec<String> = entry
                 .synonyms
@@ -146,7 +152,8 @@ pub(super) fn alter(
     deleted: &[String],
 ) -> Result<(), EarlyExit> {
     if kind == "broker-loggers" {
-        let known = configs(cluster, kind, name, true)?;
+        let known =
+            cluster.describe_configs(Resource::BrokerLogger, name, true).map_err(Exception::executed)?;
         let is_unknown = |key: &&String| !known.iter().any(|entry| entry.name == **key);
         let unknown: Vec<&str> =
             deleted.iter().chain(added.keys()).filter(is_unknown).map(String::as_str).collect();

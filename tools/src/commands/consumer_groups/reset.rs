@@ -4,8 +4,8 @@ pub(crate) use kafka_client::admin::reset::{Plan, check, list_offsets};
 
 use super::csv::{Row, invalid};
 use crate::Streams;
-use crate::cli::EarlyExit;
 use crate::cli::options::{Opt, Options};
+use crate::cli::{EarlyExit, given};
 use kafka_client::admin::offsets::{LATEST, PartitionName, shown};
 use kafka_client::admin::reset::{Adjustment, Resolution, Target, clamp, resolve};
 use kafka_client::cluster::Cluster;
@@ -81,7 +81,7 @@ pub fn partitions_of(text: &str) -> Result<Vec<PartitionName>, Exception> {
             Err(Exception::argument(format!("Invalid partition '{index}' specified in topic arg '{text}''")))
         }
     };
-    indexes.split(',').map(index).collect()
+    given::list(indexes).map(index).collect()
 }
 
 /// Expands the values of `--topic` to partitions.
@@ -286,6 +286,7 @@ pub(crate) fn read(options: &Options, groups: &[String]) -> Result<BTreeMap<Stri
     for name in ["topic", "input-topic"].into_iter().filter(|name| options.has_if_known(name)) {
         warn(&format!("--{name} does not limit --from-file: every partition in {path} is reset."));
     }
+    let groups = BTreeSet::from_iter(groups);
     let mut plans: BTreeMap<String, BTreeMap<PartitionName, i64>> = BTreeMap::new();
     let rows = super::csv::read(path)?;
     let has_short_rows = rows.iter().any(|row| row.group.is_none());

@@ -9,7 +9,7 @@ mod indexes;
 mod segment;
 
 use crate::cli::options::{Opt, Options};
-use crate::cli::{EarlyExit, Outcome};
+use crate::cli::{EarlyExit, Outcome, given};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use batches::{DumpOptions, Gaps};
 use decode::internal::{CoordinatorRecords, Family, MetadataRecords};
@@ -89,7 +89,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         (false, false) => IndexMode::Print,
     };
     let mut findings = Findings::default();
-    for name in options.value("files").unwrap_or_default().split(',') {
+    for name in given::list(options.value("files").unwrap_or_default()) {
         let path = Path::new(name);
         writeln!(streams.out, "Dumping {name}")?;
         let title = indexes::absolute(path);

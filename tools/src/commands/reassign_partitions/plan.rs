@@ -3,14 +3,14 @@
 pub(crate) use kafka_client::admin::reassignment_plan::{Assignment, Dirs, Raw, Replica, write};
 
 use crate::Streams;
-use crate::cli::EarlyExit;
+use crate::cli::{EarlyExit, given};
 use kafka_client::admin::offsets::{PartitionName, shown};
 use kafka_client::admin::reassignment_plan::{FIELDS, decode};
 use kafka_client::cluster::Cluster;
 use kafka_client::failure::Exception;
 use kafka_client::json::{self, ADMIN_COMMAND_FAILED, ADMIN_OPERATION};
 use metadata::controller::placement::{Usable, place};
-use protocol::{BrokerId, Rng};
+use protocol::{BrokerId, ErrorCode, Rng};
 use std::collections::BTreeSet;
 
 /// Formats a replica as Kafka does: `orders-3-1`.
@@ -59,20 +59,15 @@ pub(super) fn checked((partitions, dirs): Raw) -> Result<(Assignment, Dirs), Exc
 
 /// The current assignment of all partitions of these topics.
 fn assignments(cluster: &mut Cluster, topics: BTreeSet<&String>) -> Result<Assignment, Exception> {
+    let names = Vec::from_iter(topics.into_iter().map(String::as_str));
     let mut out = Assignment::new();
-    for name in topics {
-        let described = match cluster.describe_topics(std::slice::from_ref(name), 2000) {
-            Err(exception) if exception.is("UnknownTopicOrPartition") => {
-                let why = format!("Topic {name} not found.");
-                return Err(Exception::kafka("UnknownTopicOrPartition", why).executed());
-            }
-            described => described.map_err(Exception::executed)?,
-        };
-        for topic in described {
-            let rows =
-                topic.partitions.into_iter().map(|row| ((topic.name.clone(), row.index), row.replicas));
-            out.extend(rows);
+    for topic in cluster.topics(Some(&names)).map_err(Exception::executed)? {
+        if topic.error_code != 0 {
+            let is_unknown = topic.error_code == ErrorCode::UnknownTopicOrPartition.code();
+            let why = is_unknown.then(|| format!("Topic {} not found.", topic.name));
+            return Err(Exception::of_code(topic.error_code, why.as_deref()).executed());
         }
+        out.extend(topic.partitions.into_iter().map(|row| ((topic.name.clone(), row.index), row.replicas)));
     }
     Ok(out)
 }
@@ -99,7 +94,7 @@ pub(super) fn generate(
 ) -> Result<(), EarlyExit> {
     let wrong = |text: &str| Exception::number(text);
     let ids: Vec<i32> =
-        brokers.split(',').map(|id| id.parse().map_err(|_| wrong(id))).collect::<Result<_, _>>()?;
+        given::list(brokers).map(|id| id.parse().map_err(|_| wrong(id))).collect::<Result<_, _>>()?;
     let again = twice(&ids);
     if !again.is_empty() {
         return Err(failed(format!("Broker list contains duplicate entries: {again:?}")).into());
@@ -135,8 +130,10 @@ pub(super) fn generate(
     let mut rng = Rng::new(kafka_client::calendar::now() as u64);
     let mut proposed = Assignment::new();
     for topic in &topics {
-        let rows: Vec<&Vec<i32>> =
-            current.iter().filter(|((name, _), _)| name == topic).map(|(_, replicas)| replicas).collect();
+        let rows: Vec<&Vec<i32>> = current
+            .range((topic.clone(), 0)..=(topic.clone(), i32::MAX))
+            .map(|(_, replicas)| replicas)
+            .collect();
         let factor = rows.first().map_or(1, |replicas| replicas.len()) as i32;
         let placed = place(usable.iter().cloned(), rows.len(), factor, &mut rng)
             .map_err(|why| Exception::kafka("InvalidReplicationFactor", why))?;

@@ -4,7 +4,7 @@ use super::joined;
 use super::plan::{Assignment, Dirs};
 use crate::Streams;
 use crate::cli::EarlyExit;
-use kafka_client::admin::configs::{Op, Resource};
+use kafka_client::admin::configs::{Change, Op, Resource};
 use kafka_client::admin::offsets::PartitionName;
 use kafka_client::admin::topics::Reassignment;
 use kafka_client::cluster::Cluster;
@@ -31,7 +31,7 @@ pub(super) fn clear(
     let delete =
         |keys: &[&str]| keys.iter().map(|key| ((*key).to_owned(), Op::Delete, None)).collect::<Vec<_>>();
     for id in &brokers {
-        alter(cluster, Resource::Broker, &id.to_string(), &delete(&[LEADER_RATE, FOLLOWER_RATE, DIRS_RATE]))?;
+        alter_broker(cluster, *id, &delete(&[LEADER_RATE, FOLLOWER_RATE, DIRS_RATE]))?;
     }
     let names: BTreeSet<&String> = partitions.iter().map(|((topic, _), _)| topic).collect();
     let mut topics: Vec<&String> = names.into_iter().collect();
@@ -39,31 +39,23 @@ pub(super) fn clear(
     kafka_client::hashed::sort(&mut topics, buckets, |topic| kafka_client::hashed::text(topic));
     let plural = if topics.len() == 1 { "" } else { "s" };
     writeln!(streams.out, "Clearing topic-level throttles on topic{plural} {}", joined(&topics))?;
-    for topic in topics {
-        alter(cluster, Resource::Topic, topic, &delete(&[LEADERS, FOLLOWERS]))?;
-    }
-    Ok(())
+    let changes = topics.iter().map(|topic| (topic.as_str(), delete(&[LEADERS, FOLLOWERS])));
+    let results = cluster.alter_topic_configs(&changes.collect());
+    Ok(topics.into_iter().try_for_each(|topic| results[topic].clone()).map_err(Exception::executed)?)
 }
 
-fn alter(
-    cluster: &mut Cluster,
-    resource: Resource,
-    name: &str,
-    changes: &[(String, Op, Option<String>)],
-) -> Result<(), Exception> {
-    if matches!(resource, Resource::Broker)
-        && !cluster.nodes()?.iter().any(|node| node.id.to_string() == name)
-    {
+fn alter_broker(cluster: &mut Cluster, id: i32, changes: &[Change]) -> Result<(), Exception> {
+    if !cluster.nodes()?.iter().any(|node| node.id == id) {
         // Only the broker itself accepts changes to its configs.
         kafka_client::warning::warn(&format!(
-            "broker {name} is not running, so its throttle is left as it is."
+            "broker {id} is not running, so its throttle is left as it is."
         ));
         return Ok(());
     }
-    cluster.alter_configs(resource, name, changes).map_err(Exception::executed)
+    cluster.alter_configs(Resource::Broker, &id.to_string(), changes).map_err(Exception::executed)
 }
 
-fn set(key: &str, value: impl ToString) -> (String, Op, Option<String>) {
+fn set(key: &str, value: impl ToString) -> Change {
     (key.to_owned(), Op::Set, Some(value.to_string()))
 }
 
@@ -96,18 +88,14 @@ pub(super) fn limit_moves(
         leaders.extend(sources.iter().map(|id| format!("{index}:{id}")));
         followers.extend(targets.difference(sources).map(|id| format!("{index}:{id}")));
     }
-    for (topic, (leaders, followers)) in topics {
-        let changes = [set(LEADERS, joined(leaders)), set(FOLLOWERS, joined(followers))];
-        alter(cluster, Resource::Topic, topic, &changes)?;
-    }
+    let changes = topics.into_iter().map(|(topic, (leaders, followers))| {
+        (topic, vec![set(LEADERS, joined(leaders)), set(FOLLOWERS, joined(followers))])
+    });
+    let results = cluster.alter_topic_configs(&changes.collect());
+    results.into_values().collect::<Result<(), _>>().map_err(Exception::executed)?;
     let brokers: BTreeSet<i32> = moves.values().flat_map(|(from, to)| from.union(to)).copied().collect();
     for id in brokers {
-        alter(
-            cluster,
-            Resource::Broker,
-            &id.to_string(),
-            &[set(LEADER_RATE, rate), set(FOLLOWER_RATE, rate)],
-        )?;
+        alter_broker(cluster, id, &[set(LEADER_RATE, rate), set(FOLLOWER_RATE, rate)])?;
     }
     Ok(writeln!(streams.out, "The inter-broker throttle limit was set to {rate} B/s")?)
 }
@@ -121,7 +109,7 @@ pub(super) fn limit_dirs(
 ) -> Result<(), EarlyExit> {
     let brokers: BTreeSet<i32> = dirs.keys().map(|(id, ..)| *id).collect();
     for id in brokers {
-        alter(cluster, Resource::Broker, &id.to_string(), &[set(DIRS_RATE, rate)])?;
+        alter_broker(cluster, id, &[set(DIRS_RATE, rate)])?;
     }
     Ok(writeln!(streams.out, "The replica-alter-dir throttle limit was set to {rate} B/s")?)
 }

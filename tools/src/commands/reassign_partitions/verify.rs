@@ -5,7 +5,7 @@ use super::{joined, throttle};
 use crate::Streams;
 use crate::cli::EarlyExit;
 use kafka_client::admin::offsets::shown;
-use kafka_client::cluster::{Cluster, Route, checked};
+use kafka_client::cluster::{Cluster, Route, checked, find_topic};
 use kafka_client::failure::Exception;
 use protocol::client::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest};
 use std::collections::BTreeMap;
@@ -35,14 +35,16 @@ pub(super) fn run(
     writeln!(streams.out, "Status of partition reassignment:")?;
     let mut sorted: Vec<_> = partitions.iter().collect();
     sorted.sort();
+    let mut names = Vec::from_iter(sorted.iter().map(|((topic, _), _)| topic.as_str()));
+    names.dedup();
+    let topics = cluster.topics(Some(&names)).map_err(Exception::executed)?;
     for (name, target) in sorted {
         let shown = shown(name);
         if in_progress.contains_key(name) {
             writeln!(streams.out, "Reassignment of partition {shown} is still in progress.")?;
             continue;
         }
-        let topics = cluster.topics(Some(&[&name.0])).map_err(Exception::executed)?;
-        let row = topics.first().and_then(|topic| topic.partitions.iter().find(|row| row.index == name.1));
+        let row = find_topic(&topics, &name.0).and_then(|topic| topic.partition(name.1));
         let replicas = row.map(|row| row.replicas.clone()).unwrap_or_default();
         if replicas == *target {
             writeln!(streams.out, "Reassignment of partition {shown} is completed.")?;

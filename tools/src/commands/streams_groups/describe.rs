@@ -1,15 +1,17 @@
 //! The four views of `streams-groups --describe`, in the columns of Kafka's tool.
 
-use super::{Group, KIND, describe_group};
+use super::{Group, KIND, describe_groups};
 use crate::Streams;
 use crate::cli::Outcome;
 use crate::cli::options::Options;
 use crate::commands::consumer_groups::print::or_dash;
-use crate::commands::consumer_groups::{print_error, reset};
+use crate::commands::consumer_groups::print_error;
 use crate::commands::group_tools::{self, columns};
-use kafka_client::admin::offsets::{EARLIEST, LATEST, PartitionName};
+use kafka_client::admin::batches::ByName;
+use kafka_client::admin::groups::Commits;
+use kafka_client::admin::offsets::{EARLIEST, LATEST, Offsets, PartitionName};
 use kafka_client::admin::streams_groups::active_partitions;
-use kafka_client::cluster::Cluster;
+use kafka_client::cluster::{Cluster, find_topic};
 use kafka_client::failure::Exception;
 use kafka_client::hashed;
 use protocol::client::streams_group_describe::{Assignment, TopologyDescription, TopologyDescriptionNode};
@@ -18,8 +20,13 @@ use std::collections::BTreeSet;
 pub(super) fn run(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Outcome {
     const STATUS_ERROR: i8 = 2;
     let (is_verbose, mut code) = (options.has("verbose"), 0);
-    for id in KIND.chosen(options, cluster)? {
-        let group = describe_group(cluster, &id, options.has("topology")).map_err(Exception::executed)?;
+    let ids = KIND.chosen(options, cluster)?;
+    let groups = describe_groups(cluster, &ids, options.has("topology"));
+    let has_offsets = !["topology", "state", "members"].iter().any(|view| options.has(view));
+    let active = groups.values().flatten().filter(|group| has_offsets && !group.members.is_empty());
+    let positions = Positions::load(cluster, &Vec::from_iter(active))?;
+    for id in ids {
+        let group = groups[&id].clone().map_err(Exception::executed)?;
         let text = if options.has("topology") {
             let Some(description) = &group.topology_description else {
                 let why = match group.topology_description_status {
@@ -44,7 +51,7 @@ pub(super) fn run(options: &Options, cluster: &mut Cluster, streams: &mut Stream
         } else if options.has("members") {
             members(&group, is_verbose)
         } else {
-            offsets(cluster, &group, is_verbose)?
+            offsets(cluster, &positions, &group, is_verbose)?
         };
         streams.out.write_all(text.as_bytes())?;
     }
@@ -121,23 +128,67 @@ fn tasks(assignment: &Assignment<'_>, prefix: &str) -> String {
     text
 }
 
+/// The log start and end offsets of the existing partitions that groups read, and the groups' offsets.
+#[derive(Default)]
+struct Positions {
+    starts: Offsets,
+    ends: Offsets,
+    committed: ByName<Commits>,
+}
+
+impl Positions {
+    fn load(cluster: &mut Cluster, groups: &[&Group]) -> Result<Self, Exception> {
+        if groups.is_empty() {
+            return Ok(Self::default());
+        }
+        let mut partitions = BTreeSet::from_iter(groups.iter().flat_map(|group| read_partitions(group)));
+        let names = BTreeSet::from_iter(partitions.iter().map(|(topic, _)| topic.as_str()));
+        let topics = cluster.topics(Some(&Vec::from_iter(names)))?;
+        partitions.retain(|(name, index)| {
+            find_topic(&topics, name).is_some_and(|it| it.partition(*index).is_some())
+        });
+        let mut at = |time: i64| {
+            let wanted = Vec::from_iter(partitions.iter().map(|name| (name.clone(), time)));
+            let failed =
+                |error| partitions.iter().map(|name| (name.clone(), Err(Exception::clone(&error)))).collect();
+            cluster.available_offsets(&wanted).unwrap_or_else(failed)
+        };
+        let (starts, ends) = (at(EARLIEST), at(LATEST));
+        let committed =
+            cluster.committed_of_each(&Vec::from_iter(groups.iter().map(|group| &group.group_id)));
+        Ok(Self { starts, ends, committed })
+    }
+}
+
+fn read_partitions(group: &Group) -> BTreeSet<PartitionName> {
+    group.members.iter().flat_map(|member| active_partitions(group, member)).collect()
+}
+
 /// A row for each partition that an active task reads.
-fn offsets(cluster: &mut Cluster, group: &Group, is_verbose: bool) -> Result<String, Exception> {
-    let mut partitions: BTreeSet<_> =
-        group.members.iter().flat_map(|member| active_partitions(group, member)).collect();
-    let names: BTreeSet<&str> = partitions.iter().map(|(topic, _): &PartitionName| topic.as_str()).collect();
-    let topics = cluster.topics(Some(&names.into_iter().collect::<Vec<_>>()))?;
-    partitions.retain(|(name, index)| {
-        topics.iter().any(|topic| topic.name == *name && topic.partitions.iter().any(|it| it.index == *index))
-    });
-    let mut at = |time: i64| {
-        reset::list_offsets(cluster, partitions.iter().map(|name| (name.clone(), time)).collect())
-    };
-    let mut bounds: Vec<_> = at(EARLIEST)?.into_iter().zip(at(LATEST)?).collect();
+fn offsets(
+    cluster: &mut Cluster,
+    positions: &Positions,
+    group: &Group,
+    is_verbose: bool,
+) -> Result<String, Exception> {
+    let mut bounds = Vec::new();
+    for name in read_partitions(group) {
+        let (Some(start), Some(end)) = (positions.starts.get(&name), positions.ends.get(&name)) else {
+            continue;
+        };
+        // A partition without a leader delays only its own group.
+        let mut or_retry = |known: &Result<i64, Exception>, time: i64| {
+            let retry =
+                |_| cluster.offsets(&[(name.clone(), time)])?.remove(&name).unwrap_or_else(|| known.clone());
+            known.clone().or_else(retry).map_err(Exception::wrapped)
+        };
+        let (start, end) = (or_retry(start, EARLIEST)?, or_retry(end, LATEST)?);
+        bounds.push((name, start, end));
+    }
     let buckets = hashed::buckets_grown_to(bounds.len());
-    hashed::sort(&mut bounds, buckets, |(((topic, index), _), _)| hashed::partition(topic, *index));
-    let committed = cluster.committed(&group.group_id).map_err(Exception::wrapped)?;
-    let rows = bounds.into_iter().map(|((name, start), (_, end))| {
+    hashed::sort(&mut bounds, buckets, |((topic, index), ..)| hashed::partition(topic, *index));
+    let committed = positions.committed[&*group.group_id].clone().map_err(Exception::wrapped)?;
+    let rows = bounds.into_iter().map(|(name, start, end)| {
         let at = committed.get(&name);
         [
             group.group_id.to_string(),

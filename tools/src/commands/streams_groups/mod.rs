@@ -13,6 +13,7 @@ use crate::commands::consumer_groups::{self, print_error, reset};
 use crate::commands::group_tools::{self, Kind, columns, usage};
 use crate::commands::streams_application_reset::is_streams_internal;
 use crate::{Grammar, Streams, Tool, Uncaught};
+use kafka_client::admin::batches::{ByName, NAMES_COUNT_MAX, only};
 use kafka_client::admin::entry_result;
 use kafka_client::admin::offsets::PartitionName;
 use kafka_client::admin::streams_groups::subtopologies;
@@ -165,15 +166,27 @@ fn check(options: &Options) -> Result<(), EarlyExit> {
 }
 
 pub(crate) fn describe_group(cluster: &mut Cluster, id: &str, with_graph: bool) -> Result<Group, Exception> {
-    let request = StreamsGroupDescribeRequest {
-        group_ids: vec![id.into()],
-        include_authorized_operations: false,
-        include_topology_description: with_graph,
-    };
-    cluster.call("describeStreamsGroups", Route::Group(id), |connection| {
-        let group = connection.call_highest(&request)?.groups.pop().ok_or(client::Error::Missing("group"))?;
-        Ok(entry_result(group.error_code, group.error_message.as_deref())?.map(|()| group.into_owned()))
-    })?
+    only(describe_groups(cluster, &[id], with_graph))
+}
+
+fn describe_groups(cluster: &mut Cluster, ids: &[impl AsRef<str>], with_graph: bool) -> ByName<Group> {
+    cluster.call_coordinators(
+        "describeStreamsGroups",
+        Route::Group,
+        (ids, NAMES_COUNT_MAX),
+        |connection, ids, _| {
+            let request = StreamsGroupDescribeRequest {
+                group_ids: ids.iter().map(|&id| id.into()).collect(),
+                include_authorized_operations: false,
+                include_topology_description: with_graph,
+            };
+            let groups = connection.call_highest(&request)?.groups.into_iter().map(|group| {
+                let checked = entry_result(group.error_code, group.error_message.as_deref());
+                (group.group_id.to_string(), checked.map(|it| it.map(|()| group.into_owned())))
+            });
+            Ok(groups.collect())
+        },
+    )
 }
 
 fn is_source(group: &Group, topic: &str) -> bool {
@@ -212,20 +225,23 @@ fn delete(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -
     let missing =
         |id: &str| Exception::argument(format!("Group '{id}' does not exist or is not a streams group."));
     let mut results = KIND.check_deletable(options, cluster, missing)?;
+    let ids =
+        if options.has("delete-all-internal-topics") { group_tools::deletable(&results) } else { Vec::new() };
+    let groups = describe_groups(cluster, &ids, false);
+    let mut owned = Vec::new();
+    for id in ids {
+        owned
+            .push((id.clone(), internal_topics(&groups[id].clone().map_err(Exception::executed)?, streams)?));
+    }
+    group_tools::delete(cluster, &mut results);
+    let deleted = std::collections::BTreeSet::from_iter(group_tools::deletable(&results));
+    owned.retain(|(id, topics)| deleted.contains(id) && !topics.is_empty());
+    let deleted = cluster.delete_each_topic(&Vec::from_iter(owned.iter().flat_map(|(_, topics)| topics)));
     let (mut cleaned, mut failures) = (Vec::new(), Vec::new());
-    for (id, result) in results.iter_mut().filter(|(_, result)| result.is_ok()) {
-        let mut topics = Vec::new();
-        if options.has("delete-all-internal-topics") {
-            topics =
-                internal_topics(&describe_group(cluster, id, false).map_err(Exception::executed)?, streams)?;
-        }
-        *result = cluster.delete_group(id);
-        if result.is_err() || topics.is_empty() {
-            continue;
-        }
+    for (id, topics) in &owned {
         let mut failure = None;
         for topic in topics {
-            if let Err(exception) = cluster.delete_topics(std::slice::from_ref(&topic)) {
+            if let Err(exception) = &deleted[topic] {
                 writeln!(streams.out, "Failed to delete internal topic: {topic}")?;
                 failure.get_or_insert(exception);
             }
@@ -279,8 +295,9 @@ fn reset_offsets(
     options.warn_of_repeats(&reset::SCENARIOS);
     let from_file = reset::read(options, &ids)?;
     let (mut plans, mut reset_ids, mut rejected) = (Vec::new(), Vec::new(), Vec::new());
+    let described = describe_groups(cluster, &ids, false);
     for id in ids {
-        let group = match describe_group(cluster, &id, false) {
+        let group = match described[&id].clone() {
             Err(exception) if exception.is("GroupIdNotFound") => None,
             described => Some(described.map_err(Exception::wrapped)?),
         };

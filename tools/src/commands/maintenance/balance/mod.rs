@@ -5,7 +5,7 @@ mod run;
 
 use super::{MILLISECONDS, tool, within};
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
-use crate::cli::{EarlyExit, Outcome};
+use crate::cli::{EarlyExit, Outcome, given};
 use crate::{Streams, Tool};
 use kafka_client::balance::{
     Admin, Driver, INTERVALS_COUNT, MinIsrCheck, SavedPlan, Settings, Snapshot, Task,
@@ -142,7 +142,7 @@ fn run_balance(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 fn run_decommission(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     options.require(&["bootstrap-server", "broker"])?;
     options.exclude("cancel", &["dry-run", "no-wait", "owner"])?;
-    let ids = options.values("broker").iter().flat_map(|list| list.split(','));
+    let ids = options.values("broker").iter().flat_map(|list| given::list(list));
     let ids: Option<Vec<i32>> = ids.map(|id| id.trim().parse().ok().filter(|id| *id >= 0)).collect();
     let mut ids =
         ids.ok_or_else(|| EarlyExit::Usage("--broker takes broker ids, such as 4 or 4,5.".into()))?;
