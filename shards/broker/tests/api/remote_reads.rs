@@ -278,7 +278,7 @@ fn list_offsets_describes_both_tiers() {
 #[test]
 fn list_offsets_finds_the_max_timestamp_in_remote_segments() {
     let mut rig = empty(1);
-    [10, 90, 70, 20, 30, 70, 40].into_iter().for_each(|ms| _ = rig.produce("t", 0, WALL_BEGIN + ms));
+    [10, 90, 70, 20, 30, 70, 40].into_iter().for_each(|ms| rig.produce("t", 0, WALL_BEGIN + ms));
     rig.pass(2_000);
     assert_eq!((starts(&mut rig), listed(&mut rig, -3)), ((0, 6), (0, 1)));
     for (start, expected) in [(2, 2), (3, 5), (6, 6)] {
@@ -291,7 +291,7 @@ fn list_offsets_finds_the_max_timestamp_in_remote_segments() {
 fn list_offsets_finds_the_max_timestamp_after_the_largest_of_a_remote_segment_is_deleted() {
     let mut rig = empty(1);
     set(&mut rig, &[("internal.segment.bytes", "240")]);
-    [90, 75, 80, 70, 10, 20, 40].into_iter().for_each(|ms| _ = rig.produce("t", 0, WALL_BEGIN + ms));
+    [90, 75, 80, 70, 10, 20, 40].into_iter().for_each(|ms| rig.produce("t", 0, WALL_BEGIN + ms));
     rig.pass(2_000);
     rig.request_and_wait(2, &delete_records::request("t", &[(0, 1)]));
     assert_eq!((starts(&mut rig), listed(&mut rig, -3)), ((1, 6), (0, 2)));

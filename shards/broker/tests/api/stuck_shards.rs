@@ -140,6 +140,28 @@ fn fetch_session_at_the_end_of_a_stuck_shards_partition_gets_a_retriable_error()
     assert_eq!(fetch(&mut rig, conn, &next(2)).responses[0].partitions[0].error_code, NOT_LEADER);
 }
 
+/// The error makes the fetch due, and the late result, which is below `min_bytes`, replaces it.
+#[test]
+fn late_result_of_a_stuck_shard_does_not_delay_a_fetch_that_is_reading() {
+    let (mut rig, _) = node(&[]);
+    (0..12).for_each(|_| rig.produce_sized("t", 1, 50_000));
+    rig.restart();
+    let mut request = FetchRequest { min_bytes: 1 << 20, max_wait_ms: 5_000, ..fetch_from(0, 1 << 20) };
+    let partitions = &mut request.topics[0].partitions;
+    partitions.push(partitions[0]);
+    partitions[1].partition = 1;
+    let conn = rig.connect(owner(&rig, 1), PLAIN);
+    rig.freeze(owner(&rig, 0), 100);
+    let sent = rig.send_over(conn, 11, &request);
+    rig.hold().reads = true;
+    set_stuck(&mut rig, true);
+    rig.pass(200);
+    rig.release();
+    let response = rig.take_response(sent).expect("the reads have ended");
+    let size = response.responses[0].partitions[1].records.as_deref().map(<[u8]>::len);
+    assert_eq!(size, rig.read("t-1/00000000000000000000.log").map(|log| log.len()));
+}
+
 #[test]
 fn pending_group_request_for_a_stuck_shard_fails_only_if_its_coordinator_moves() {
     for (moves, expected) in [(true, ErrorCode::NotCoordinator), (false, ErrorCode::None)] {

@@ -189,7 +189,7 @@ fn describe(partition: &topics::Partition) -> String {
 impl Audit {
     /// Whether the topic must never lose committed records.
     pub(super) fn has_ledger(&self, topic: &str) -> bool {
-        !topic.starts_with(LOOSE) && !(self.loses_remote_metadata && topic == METADATA_TOPIC)
+        !(topic.starts_with(LOOSE) || self.loses_remote_metadata && topic == METADATA_TOPIC)
     }
 
     /// The committed batch that holds an offset.
