@@ -111,7 +111,7 @@ test("a pasted name is trimmed, and Show lists only that user's ACLs", async (ta
   await cluster.tool("acls --add --allow-principal User:app --allow-principal User:app2 --operation Read --topic orders");
   await openAsAdmin(tab, cluster, "access?tab=users&search=app");
   await tab.click("button", "Add user");
-  await tab.field("Name").fill(" app\u00a0");
+  await tab.field("Name").fill("\u202a app\u00a0\u200e");
   for (const label of ["Password", "Repeat password"]) await tab.field(label).fill("sesame");
   await tab.field("Mechanism").selectOption("SCRAM-SHA-256");
   await tab.see("No listener of node 1 offers SCRAM-SHA-256");

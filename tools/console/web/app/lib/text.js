@@ -20,7 +20,7 @@ export function escaped(text) {
 
 /** @param {string} name Loses the spaces and invisible characters that a paste leaves around it. */
 export function trimmed(name) {
-  return name.replace(/^[\s\p{Cc}\u200b\u2060]+|[\s\p{Cc}\u200b\u2060]+$/gu, "");
+  return name.replace(/^[\s\p{Cc}\p{Bidi_Control}\u200b\u2060]+|[\s\p{Cc}\p{Bidi_Control}\u200b\u2060]+$/gu, "");
 }
 
 /** @param {string} character */
