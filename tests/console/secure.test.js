@@ -103,6 +103,9 @@ test("each ACL adds the buttons and tabs that need it", async (tab, cluster) => 
   const rows = [{ topic: "public", partition: 0, current: "0", target: "1" }];
   assert.equal(await tab.call("groups/reset", { group: "own", confirm: "own", rows }), "ok");
   await logged(cluster, "user=bob", "groups/reset", "target=own", "rows=public-0:0->1");
+  tab.expectFailureOf("node/lag?group=hidden");
+  await tab.go("groups/hidden");
+  await tab.page.getByText("The offsets are unknown.", { exact: true }).waitFor();
   await seeOffers(tab, "groups/queue/deliveries", []);
   await tab.seeFigure("Delivery limit", "5");
   await tab.see("Delivery counts need");

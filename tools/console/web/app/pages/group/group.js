@@ -94,7 +94,7 @@ function partitions(group, sorted) {
   const position = ({ topic, partition, offset }) =>
     offset === null ? UNKNOWN : a({ href: href(["topics", topic, "records"], { from: "offset", partition, offset }) }, count(offset));
   const none = param("search") ? "No topic matches the search." : noneKnown("The group has no offsets and no assignment.", group.warnings);
-  return dataTable(group.partitions, { label: "Partitions", none, key: (row) => `${row.topic} ${row.partition}`, sorted }, [
+  return dataTable(group.partitions, { label: "Partitions", none: group.topicCount === null ? "The offsets are unknown." : none, key: (row) => `${row.topic} ${row.partition}`, sorted }, [
     { title: "Topic", sort: "name", cell: (row) => topicLink(row.topic) },
     { title: "Partition", isNumber: true, cell: (row) => row.partition },
     { title: "Member", isMinor: true, cell: owner },
