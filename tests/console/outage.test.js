@@ -27,6 +27,7 @@ test("the messages of a drain can be dismissed", async (tab) => {
   await clickInRow(tab, "Broker 2", "Drain");
   await confirm(tab, "2", "Drain");
   await tab.see("split-1 stays");
+  await tab.see(/^Broker 2, maintenance of \d{4}-/);
   await tab.click("button", "Dismiss");
   await tab.page.reload();
   await tab.page.getByRole("button", { name: "Restore" }).waitFor();

@@ -8,7 +8,7 @@ import { badge, bar, brokerLink, clipped, inline, muted } from "../../components
 import { failure, notice } from "../../components/notice.js";
 import { dataTable } from "../../components/table.js";
 import { get, post, session } from "../../lib/api.js";
-import { UNKNOWN, bytes, count, percent, plural, sentence } from "../../lib/format.js";
+import { UNKNOWN, bytes, count, dateTime, percent, plural, sentence } from "../../lib/format.js";
 import { mayOnCluster } from "../../lib/permissions.js";
 import { usePoll } from "../../lib/poll.js";
 import { save, saved } from "../../lib/preferences.js";
@@ -64,7 +64,8 @@ function Messages({ task: { broker, state, startedMs, messages, hiddenMessages }
     setDismissed(task);
   };
   const hidden = hiddenMessages > 0 && div(`Not shown: ${plural(hiddenMessages, "line")} about topics that are deleted, or that you may not describe.`);
-  return notice(state === "restored" ? "info" : "warning", strong(`Broker ${broker}`), messages.map((message) => div(message)), hidden, actionButton("Dismiss", dismiss, "small"));
+  const title = strong(`Broker ${broker}`, startedMs !== null && `, maintenance of ${dateTime(startedMs)}`);
+  return notice(state === "restored" ? "info" : "warning", title, messages.map((message) => div(message)), hidden, actionButton("Dismiss", dismiss, "small"));
 }
 
 /** @param {Broker[]} brokers */
