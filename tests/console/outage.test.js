@@ -93,6 +93,12 @@ test("a search names the partition that it could not search", async (tab) => {
   assert.equal(await tab.page.getByText("% searched").count(), 0);
 });
 
+test("a lag that lacks an offline partition is not plotted as a drop", async (tab) => {
+  await tab.go("groups/readers");
+  await tab.seeFigure("Lag", "≥ 3");
+  assert.equal(await tab.page.locator(".legend strong").textContent(), "–");
+});
+
 test("without a quorum, the health of partitions is unknown on every page", async (tab, cluster) => {
   tab.expectFailureOf("");
   cluster.kill(2);

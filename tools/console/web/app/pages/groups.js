@@ -24,6 +24,9 @@ export function GroupList({ topic }) {
   const groups = useGet("groups", { ...pageQuery(), ...sorted, type, topic });
   const isFiltered = type !== undefined || param("search") !== undefined;
   const none = isFiltered ? "No group matches." : topic ? "No group reads this topic." : "There are no groups.";
+  /** @type {(row: GroupRow, list: NonNullable<typeof groups.data>) => ReturnType<typeof sparkline>} */
+  const trend = ({ id, lag, lagPartial }, { sampledMs, warnings: missing }) =>
+    sparkline(observe(topic ? ["lag of topic", id, topic] : ["lag", id], sampledMs, lagPartial && missing.length > 0 ? null : lag));
   return div(
     { class: "stack" },
     toolbar(
@@ -41,12 +44,7 @@ export function GroupList({ topic }) {
           { title: "Members", isMinor: true, isNumber: true, cell: (row) => count(row.memberCount) },
           { title: "Topics", isMinor: true, isNumber: true, cell: (row) => count(row.topicCount) },
           { title: "Coordinator", isMinor: true, isNumber: true, cell: (row) => row.coordinator },
-          {
-            title: "Lag",
-            sort: "lag",
-            isNumber: true,
-            cell: (row) => inline(sparkline(observe(topic ? ["lag of topic", row.id, topic] : ["lag", row.id], data.sampledMs, row.lag)), totalLag(row), deletedLag(row)),
-          },
+          { title: "Lag", sort: "lag", isNumber: true, cell: (row) => inline(trend(row, data), totalLag(row), deletedLag(row)) },
         ]),
       ),
       scopeNote(),

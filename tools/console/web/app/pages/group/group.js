@@ -122,6 +122,6 @@ function members(group) {
  * @param {(string | number)[]} name
  * @param {string | null} lag
  */
-function lagCell({ id, sampledMs }, name, lag, lagPartial = false) {
-  return inline(sparkline(observe(["lag", id, ...name], sampledMs, lag)), totalLag({ lag, lagPartial }));
+function lagCell({ id, sampledMs, warnings: missing }, name, lag, lagPartial = false) {
+  return inline(sparkline(observe(["lag", id, ...name], sampledMs, lagPartial && missing.length > 0 ? null : lag)), totalLag({ lag, lagPartial }));
 }

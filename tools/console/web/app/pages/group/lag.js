@@ -1,4 +1,4 @@
-// A group's lag over time: what its coordinators have recorded, and what this tab has seen.
+// A group's lag over time: what its coordinators have recorded, and what this tab has seen. An outage leaves a gap, not a drop.
 
 /** @import { Group } from "../../../types/cluster.js" */
 import { missingNodes } from "../../components/nodes.js";
@@ -13,12 +13,12 @@ import { div, h } from "../../lib/view.js";
 const INTERVAL_MS = 10_000;
 
 /** @param {{ group: Group }} props */
-export function LagPlot({ group: { id, sampledMs, lag, coordinator } }) {
+export function LagPlot({ group: { id, sampledMs, lag, lagPartial, warnings, coordinator } }) {
   const { data, error } = useNodes("node/lag", { group: id }, "all", INTERVAL_MS);
   const histories = figuresOf(data);
   const recorded = histories.flatMap(({ points }) => points).filter(([time]) => time < sampledMs);
   const spacingMax = 3 * Math.max(INTERVAL_MS, ...histories.map(({ intervalMs }) => intervalMs));
-  const points = withGaps([...recorded, ...observe(["lag", id], sampledMs, lag)], spacingMax);
+  const points = withGaps([...recorded, ...observe(["lag", id], sampledMs, lagPartial && warnings.length > 0 ? null : lag)], spacingMax);
   const known = points.flatMap(([, value]) => value ?? []);
   return div(
     { class: "stack tight", "aria-busy": !error && (data?.nodes.some((node) => node.id === coordinator && isPending(node)) ?? true) },
