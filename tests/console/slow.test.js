@@ -83,7 +83,7 @@ test("the pages name a node whose response is pending, and show what is still wa
 test("a minute of the day's plots leads to its requests", async (tab) => {
   // A node's first sample can take a minute.
   const time = Math.floor(Date.now() / 60_000) * 60_000;
-  const samples = [{ time, intervalMs: 60_000, bytesIn: 1, bytesOut: 1, produce: { p99: 3, max: 900 }, slowRequests: 7 }];
+  const samples = [{ time, intervalMs: 60_000, bytesIn: 1, bytesOut: 1, produce: { p99: 3, max: 900 }, slowRequests: 7, load: { busiest: 0.5 } }];
   await tab.page.route("**/api/node/history*", (route) => route.fulfill({ json: { ids: [2], unlisted: [], nodes: [{ id: 2, figures: { nodeId: 2, samples }, error: null }] } }));
   await tab.go("overview?node=2&period=24h");
   const plot = tab.page.getByRole("region", { name: "Slowest produce" });

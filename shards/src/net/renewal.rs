@@ -66,7 +66,7 @@ struct Tracked {
     /// at startup that may override any setting of `server.properties`.
     opened_with: Option<Settings>,
     tried: Version,
-    /// When a rejected `tried` is loaded again: once it is valid, or the old one is not. In seconds since 1970.
+    /// When a rejected `tried` is loaded again, in Unix seconds: once it is valid, or the old one is not.
     reload_at_s: Option<i64>,
 }
 

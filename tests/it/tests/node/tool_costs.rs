@@ -1,7 +1,7 @@
 //! The requests and response bytes of the admin tools, with 20 and with 2,000 topics, partitions or groups.
 //!
-//! No tool needs over twice what Kafka 4.4's does with 2,000, or grows faster than the number of items. To take
-//! Kafka's figures, set `KAFKA_BIN` to the folder of its scripts, and run these tests with `--nocapture`.
+//! No tool needs over twice what Kafka 4.4's does with 2,000, or grows faster than the number of items. To
+//! take Kafka's figures, set `KAFKA_BIN` to the folder of its scripts, and run with `--nocapture`.
 
 use client::Connection;
 use it::cluster::eventually;

@@ -2,8 +2,8 @@
 //! new topic before its directories are durable, and not every client retries an error.
 //!
 //! A Produce or DeleteRecords waits for half of its timeout. The other requests have none, and block their
-//! connections. So they share one deadline per log, and a disk that hangs delays them only once. A fetch is not
-//! held: until that deadline the partition counts as empty.
+//! connections. So they share one deadline per log, and a disk that hangs delays them only once. A fetch is
+//! not held: until that deadline the partition counts as empty.
 //!
 //! Invariants:
 //! - The requests are replayed in arrival order, before any later request.
