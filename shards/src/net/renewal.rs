@@ -197,7 +197,8 @@ impl Renewal {
             let check = || {
                 let (settings, old) = (settings?, tracked.tls.context());
                 let new = tracked.usage.load(&settings)?;
-                let is_expired = new.validity_s != old.validity_s && *new.validity_s.end() < now_s();
+                let is_expired =
+                    new.validity_s.end() != old.validity_s.end() && *new.validity_s.end() < now_s();
                 if let Some(cause) = new.invalid_at(now_s()).filter(|_| is_expired) {
                     return Err(cause.into());
                 }

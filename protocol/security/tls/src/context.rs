@@ -89,16 +89,18 @@ impl Context {
         let expiries =
             keys.iter().filter_map(|it| Some(parse(it.cert.first()?).ok()?.validity().not_after.timestamp()));
         let expires_at_s = expiries.min();
-        let chains = keys.iter().flat_map(|it| it.cert.iter().filter_map(|der| parse(der).ok()).enumerate());
-        // Peers use their own copy of a root.
-        let served = chains.filter(|(at, it)| *at == 0 || it.subject() != it.issuer());
+        let verifier =
+            Arc::new(Verifier::new(trust(settings)?, settings, provider.signature_verification_algorithms));
+        // Peers use their own copy of a root, and ignore a cross-signed one and what follows it.
+        let served = keys.iter().flat_map(|key| {
+            let chain = key.cert.iter().filter_map(|der| parse(der).ok()).enumerate();
+            chain.take_while(|(at, it)| *at == 0 || it.subject() != it.issuer() && !verifier.has_issuer(it))
+        });
         let validity_s = served.map(|(_, it)| it.validity().clone()).fold(i64::MIN..=i64::MAX, |all, it| {
             it.not_before.timestamp().max(*all.start())..=it.not_after.timestamp().min(*all.end())
         });
         let identities = keys.iter().filter_map(|it| Identity::of(it.cert.first()?)).collect();
         let keys = Arc::new(Keys(keys));
-        let verifier =
-            Arc::new(Verifier::new(trust(settings)?, settings, provider.signature_verification_algorithms));
 
         let no_suite =
             |_| "ssl.cipher.suites has no suite for the versions in ssl.enabled.protocols".to_owned();

@@ -90,6 +90,12 @@ impl Verifier {
         &self.trust
     }
 
+    /// Whether a trusted CA has this certificate's subject.
+    pub fn has_issuer(&self, certificate: &X509Certificate<'_>) -> bool {
+        let subject = Name::of(certificate.subject());
+        self.issuers.iter().any(|(name, _)| *name == subject)
+    }
+
     pub fn without_host_name_check(&self) -> Self {
         Self { checks_host_name: false, ..self.clone() }
     }

@@ -178,6 +178,21 @@ fn a_node_with_an_expired_certificate_starts_and_reports_it() {
     eventually("the cluster is healthy", || corelog(&status).ok());
 }
 
+/// A bundle with an expired cross-signed root is such a chain.
+#[test]
+fn an_expired_copy_of_a_trusted_ca_leaves_a_chain_valid() {
+    let folder = Folder::new("stores");
+    let chain = store_with(&["ordinary-below-middle.crt", "middle-expired.crt"]);
+    let store = folder.file("node.pem", &chain).display().to_string();
+    for (trusted, is_reported) in [("ca.crt", true), ("middle.crt", false)] {
+        let trusted = data(trusted);
+        let settings = [("ssl.keystore.location", &*store), ("ssl.truststore.location", &*trusted)];
+        let node = super::node("SSL", &settings);
+        let report = corelog(&format!("config check {}", node.properties().display())).unwrap();
+        assert_eq!(report.contains("has expired"), is_reported, "{report}");
+    }
+}
+
 /// Like KeyUpdates, such records are mostly overhead, so the shard decrypts them over several turns.
 #[test]
 fn requests_split_into_one_byte_tls_records_are_all_served() {
