@@ -9,16 +9,19 @@ use super::transactions::Hanging;
 use super::warnings::Warnings;
 use crate::access::Access;
 use crate::call::{Failure, Kind};
-use kafka_client::cluster::{Cluster, Partition, Topic};
+use kafka_client::cluster::{Cluster, Partition, Route, Topic};
 use kafka_client::health::brokers::Registry;
 use kafka_client::health::quorum;
 use kafka_client::health::software::{ByNode, Queries, identify};
 use protocol::ErrorCode;
+use protocol::client::create_topics::CreateTopicsRequest;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 const OUTDATED: &str = "Leaders and in-sync replicas are shown as last known";
+const NO_TOPICS: CreateTopicsRequest<'_> =
+    CreateTopicsRequest { topics: Vec::new(), timeout_ms: 30_000, validate_only: true };
 
 /// One user's connections and caches.
 #[derive(Debug, Default)]
@@ -156,14 +159,16 @@ impl<'a> Context<'a> {
     }
 
     /// Whether the leaders and ISRs are current, which they are not while no controller responds. The
-    /// controller logs a denied request, so for a restricted user it is sent only once a broker has failed.
+    /// controller would log a restricted user's DescribeQuorum as denied, so that user sends [`NO_TOPICS`].
     pub fn is_current(&mut self, dirs: &LogDirs, warnings: &mut Warnings) -> Result<bool, Failure> {
         let is_denied = |dirs: &Result<_, Failure>| dirs.as_ref().is_err_and(|it| it.kind == Kind::Denied);
+        let probe = |cluster: &mut Cluster| match dirs.brokers.values().any(is_denied) {
+            true => cluster.call("createTopics", Route::Any, |it| it.call_highest(&NO_TOPICS).map(drop)),
+            false => quorum::load(cluster).map(drop),
+        };
         let state = Arc::clone(&self.state);
-        let request =
-            || Ok(!with_short_timeout(self.cluster(), quorum::load).is_err_and(|it| it.is("Timeout")));
-        let is_current =
-            dirs.brokers.values().all(is_denied) || *state.has_controller.get(TIMEOUT, request)?;
+        let request = || Ok(!with_short_timeout(self.cluster(), probe).is_err_and(|it| it.is("Timeout")));
+        let is_current = *state.has_controller.get(TIMEOUT, request)?;
         if !is_current {
             warnings.add(OUTDATED, &Failure::unavailable("No active controller responds."));
         }

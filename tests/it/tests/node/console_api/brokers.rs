@@ -11,9 +11,12 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 /// Node 1 is the only controller. The node with the id `home` serves the console.
 pub fn start(home: i32, settings: &[(&str, &str)]) -> (Cluster, SocketAddr) {
+    start_roles(&[BOTH, BROKER, BROKER], home, settings)
+}
+
+pub fn start_roles(roles: &[&'static str], home: i32, settings: &[(&str, &str)]) -> (Cluster, SocketAddr) {
     let own = [("corelog.console.changes", "true"), ("corelog.shards", "1")];
-    let mut cluster =
-        Cluster::format("console-api", &[BOTH, BROKER, BROKER], Voters::Static, &[&own, settings].concat());
+    let mut cluster = Cluster::format("console-api", roles, Voters::Static, &[&own, settings].concat());
     let admin = SocketAddr::from((Ipv4Addr::LOCALHOST, free_ports::<1>()[0]));
     let properties = std::fs::read_to_string(cluster[home].properties()).unwrap();
     let properties =

@@ -4,6 +4,7 @@ use super::api::{Api, code, fields, table};
 use super::groups::commit;
 use super::records::transact;
 use super::{connect, create, produce, start};
+use it::cluster::{BROKER, CONTROLLER};
 use it::node::Node;
 use serde_json::json;
 
@@ -142,4 +143,27 @@ fn a_transaction_that_has_just_ended_or_has_a_hidden_id_is_not_hanging() {
         assert_eq!(fields(it, "hanging open/total"), "[] 0");
         it["warnings"][0]["kind"] == "denied"
     });
+}
+
+#[test]
+fn a_restricted_user_sees_unknown_counts_once_the_dedicated_controller_is_down() {
+    let settings = [
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("allow.everyone.if.no.acl.found", "true"),
+    ];
+    let (mut cluster, admin) = super::brokers::start_roles(&[CONTROLLER, BROKER], 2, &settings);
+    cluster.create("t", 1, 1);
+    cluster.tool("acls", "--add --allow-principal User:* --operation ClusterAction --cluster").unwrap();
+    let api = Api::open(admin);
+    api.until_rows("topics", &[], "rows", "name offline sizeBytes", &["t 0 null"]);
+    assert_eq!(cluster[1].times_logged("denied"), 0, "{}", cluster[1].log());
+    cluster[1].kill();
+    api.until_rows("topics", &[], "rows", "name offline sizeBytes", &["t null null"]);
+}
+
+#[test]
+fn a_name_with_a_direction_mark_at_its_end_is_rejected() {
+    let (_node, api) = start(&[]);
+    let user = json!({"name": "a\u{200e}", "password": "x", "mechanism": "SCRAM-SHA-512"});
+    assert_eq!(code(api.post("users/set", user)), "invalid");
 }

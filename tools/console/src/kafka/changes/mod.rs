@@ -50,7 +50,10 @@ fn name<'a>(body: &'a Value, field: &str) -> Result<&'a str, Failure> {
 /// Rejects a name to be stored that has a paste's padding, since no client would have that name. The page
 /// trims the same characters, in `web/app/lib/text.js`.
 fn check_unpadded(name: &str) -> Result<(), Failure> {
-    let is_padding = |c: char| c.is_whitespace() || c.is_control() || "\u{200b}\u{2060}\u{feff}".contains(c);
+    let marks = "\u{61c}\u{200b}\u{200e}\u{200f}\u{2060}\u{2066}\u{2067}\u{2068}\u{2069}\u{feff}";
+    let is_padding = |c: char| {
+        matches!(c, '\u{202a}'..='\u{202e}') || marks.contains(c) || c.is_whitespace() || c.is_control()
+    };
     if name.starts_with(is_padding) || name.ends_with(is_padding) {
         return Err(Failure::invalid(format!("Remove the space at the start or end of \"{name:.300}\".")));
     }
