@@ -8,6 +8,7 @@
 
 use super::resize::{cluster_id, resize};
 use super::secure::{self, CLIENT_FILE, Secrets};
+use super::stop;
 use crate::admin::console_view::{PEERS, SECRET};
 use crate::format::{FormatArgs, Plan};
 use crate::node::{daemon, signal};
@@ -78,22 +79,32 @@ pub fn detach(spec: &ClusterOptions) -> Result<u8, String> {
 /// Runs until a signal or a stop request arrives, or all nodes have exited. Returns the exit code.
 pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
     let failed = |error: std::io::Error| format!("{}: {error}", spec.dir);
-    let dir = std::path::absolute(&spec.dir).map_err(failed)?;
-    settings::check_list_item(&dir.join(""))
-        .map_err(|why| format!("{why}; nothing was touched. Pass another --dir"))?;
+    let checked = |dir: std::io::Result<PathBuf>| {
+        let dir = dir.map_err(failed)?;
+        let checked = settings::check_list_item(&dir.join("")).map(|()| dir);
+        checked.map_err(|why| format!("{why}; nothing was touched. Pass another --dir"))
+    };
+    let dir = checked(std::path::absolute(&spec.dir))?;
     let is_new = !dir.exists();
     let lock = std::fs::create_dir_all(&dir).and_then(|()| File::open(&dir)).map_err(failed)?;
+    // The nodes' files keep the path, and the folder before a `..` may be removed.
+    let dir = if dir.iter().any(|name| name == "..") { checked(dir.canonicalize())? } else { dir };
     if is_held(&lock) {
         return resize_running(spec, &dir).map(|()| 0);
     }
     signal::block();
     let (signal, signals) = channel();
     std::thread::spawn(move || while signal.send(os::wait_for_signal()).is_ok() {});
-    let folders = prepare(spec).inspect_err(|_| _ = is_new && std::fs::remove_dir(&dir).is_ok())?;
+    let folders = prepare(spec, &dir).inspect_err(|_| _ = is_new && std::fs::remove_dir(&dir).is_ok())?;
     // A `cluster stop` that was interrupted leaves its request.
     let _ = std::fs::remove_file(dir.join(STOP_REQUEST));
     let (client_file, security) = load_client(spec)?;
-    let (count, cluster) = (folders.len(), cluster_id(&load(&folders[0], &spec.overrides)?)?);
+    let first = load(&folders[0], &spec.overrides)?;
+    for key in first.unknown_keys() {
+        let hint = key.hint.map(|hint| format!("; {hint}")).unwrap_or_default();
+        output::print_error(&output::visible(&format!("corelog: unknown setting {}{hint}", key.printable)));
+    }
+    let (count, cluster) = (folders.len(), cluster_id(&first)?);
     let start = |folder| Node::start(folder, spec).map_err(|why| output::print_error(&why)).ok();
     let mut nodes: Vec<Node> = folders.into_iter().map_while(start).collect();
     let (deadline, mut is_ready, mut is_healthy) = (Instant::now() + JOIN_TIMEOUT, false, true);
@@ -107,7 +118,7 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
             Ok(_) => break,
             Err(_) => {}
         }
-        nodes.retain_mut(Node::is_running);
+        nodes.retain_mut(|node| node.is_running(is_ready));
         is_healthy = if is_ready { !nodes.is_empty() } else { nodes.len() == count };
         let sees_all = |node: &Node| broker_ids(&node.address, &security, &cluster).len() == count;
         if is_ready {
@@ -129,6 +140,9 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
             daemon::report_error(&format!("the cluster does not serve after 60 s; see {}/*/{LOG}", spec.dir));
         }
     }
+    // Nodes that were restarted by hand need the controllers too.
+    let others = existing_folders(&dir).into_iter().filter(|it| nodes.iter().all(|node| node.folder != *it));
+    stop::terminate(&Vec::from_iter(others.filter(|_| dir.join(STOP_REQUEST).exists())));
     // Brokers stop first, because controlled shutdown needs a controller.
     for together in nodes.chunk_by_mut(|a, b| a.is_controller == b.is_controller).rev() {
         for node in &*together {
@@ -144,13 +158,16 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
 /// Adds or deletes nodes of a cluster that another process runs.
 fn resize_running(spec: &ClusterOptions, dir: &Path) -> Result<(), String> {
     let count = existing_folders(dir).len();
-    if !spec.overrides.is_empty() || spec.count.is_none_or(|wanted| usize::from(wanted) == count) {
+    let is_resize =
+        spec.overrides.is_empty() && spec.count.is_some_and(|wanted| usize::from(wanted) != count);
+    // The other process may still be creating the cluster.
+    if !is_resize || count == 0 || dir.join(INCOMPLETE).exists() {
         return Err(format!(
             "the cluster in {} is already running; nothing was touched. Only another -n, without --override, applies to it",
             spec.dir
         ));
     }
-    let (folders, (_, security)) = (prepare(spec)?, load_client(spec)?);
+    let (folders, (_, security)) = (prepare(spec, dir)?, load_client(spec)?);
     let cluster = cluster_id(&load(&folders[0], &[])?)?;
     for (id, folder) in (1..).zip(&folders).skip(count) {
         let (address, deadline) = (client_address(&load(folder, &[])?)?, Instant::now() + JOIN_TIMEOUT);
@@ -227,17 +244,16 @@ fn reserve_ports(count: u16) -> Result<u16, String> {
 }
 
 /// Returns the nodes' folders, which are created and formatted if missing.
-fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
+fn prepare(spec: &ClusterOptions, dir: &Path) -> Result<Vec<PathBuf>, String> {
     let failed = |error: std::io::Error| format!("{}: {error}", spec.dir);
-    let dir = std::path::absolute(&spec.dir).map_err(failed)?;
-    let folders = |count: u16| (1..=count).map(|id| node_folder(&dir, id));
+    let folders = |count: u16| (1..=count).map(|id| node_folder(dir, id));
     if dir.join(INCOMPLETE).exists() {
         return Err(format!(
             "the creation of the cluster in {} has not finished; nothing was touched. Remove it, or pass another --dir",
             spec.dir
         ));
     }
-    let found = existing_folders(&dir);
+    let found = existing_folders(dir);
     if !found.is_empty() {
         if spec.is_secure && !dir.join(CLIENT_FILE).exists() {
             return Err(format!(
@@ -246,6 +262,18 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
             ));
         }
         let first = load(&found[0], &[])?;
+        let is_elsewhere = |data: &&PathBuf| {
+            data.ends_with("node-1/data")
+                && found[0].join("data").exists()
+                && data.parent().and_then(|it| it.canonicalize().ok()) != found[0].canonicalize().ok()
+        };
+        if let Some(data) = first.all_dirs().iter().find(is_elsewhere) {
+            return Err(format!(
+                "the cluster in {} was copied or moved, and would use {}; nothing was touched. Move it back, or change log.dirs in each {FILE}",
+                spec.dir,
+                data.display()
+            ));
+        }
         let has =
             |port: u16| first.config.node.listeners.iter().any(|at| i32::from(at.port) == i32::from(port));
         if let Some(port) = spec.port.filter(|port| *port != 0 && !has(*port)) {
@@ -254,11 +282,11 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
                 spec.dir
             ));
         }
-        resize(&dir, &found, spec.count.unwrap_or(found.len() as u16))?;
-        return Ok(existing_folders(&dir));
+        resize(dir, &found, spec.count.unwrap_or(found.len() as u16))?;
+        return Ok(existing_folders(dir));
     }
     let count = spec.count.unwrap_or(3);
-    if std::fs::read_dir(&dir).is_ok_and(|mut entries| entries.next().is_some()) {
+    if std::fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some()) {
         return Err(format!(
             "{} is not empty and holds no cluster of {count} nodes; nothing was touched. Pass another --dir",
             spec.dir
@@ -275,7 +303,7 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
     }
     let mut rng = os::rng();
     File::create(dir.join(INCOMPLETE)).map_err(failed)?;
-    let secrets = spec.is_secure.then(|| Secrets::create(&dir)).transpose()?;
+    let secrets = spec.is_secure.then(|| Secrets::create(dir)).transpose()?;
     let (cluster_id, add_scram) =
         (Uuid::random(&mut rng).to_string(), secrets.iter().flat_map(Secrets::users).collect());
     let args = FormatArgs { cluster_id, add_scram, ..FormatArgs::default() };
@@ -286,7 +314,7 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
             std::fs::DirBuilder::new().mode(0o700).create(&folder).map_err(failed)?;
             let text = properties(id, count, port, &folder, "SASL_SSL")
                 + &peers
-                + &secrets.add_node(&dir, &folder)?;
+                + &secrets.add_node(dir, &folder)?;
             secure::write_private(&folder.join(FILE), text.as_bytes())?;
         } else {
             std::fs::create_dir_all(&folder).map_err(failed)?;
@@ -386,16 +414,17 @@ impl Node {
     }
 
     /// Prints a message if the node has exited.
-    fn is_running(&mut self) -> bool {
+    fn is_running(&mut self, can_restart: bool) -> bool {
         let Ok(Some(status)) = self.process.try_wait() else { return true };
         let log = std::fs::read_to_string(self.folder.join(LOG)).unwrap_or_default();
         if let Some(line) = log.lines().next_back().filter(|_| status.code().is_some_and(|code| code != 0)) {
             output::print_error(line);
         }
         let folder = self.folder.display();
+        let hint = if can_restart { format!(" To restart it: {}", self.command) } else { String::new() };
+        let address = &self.address;
         output::print_error(&format!(
-            "The node at {} has exited ({status}); see {folder}/{LOG}. To restart it: {}",
-            self.address, self.command
+            "The node at {address} has exited ({status}); see {folder}/{LOG}.{hint}"
         ));
         false
     }

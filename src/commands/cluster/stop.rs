@@ -6,7 +6,7 @@ use super::local::{POLL_INTERVAL, STOP_REQUEST, existing_folders, is_running};
 use crate::format::log_dirs::LogDirs;
 use crate::node::STOP_TIMEOUT;
 use crate::os;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 /// Succeeds also if the cluster has stopped already.
@@ -22,13 +22,17 @@ pub fn run(dir: &Path) -> Result<(), String> {
         } else {
             let _ = std::fs::remove_file(&request);
             // These nodes were restarted by hand.
-            let pids = Vec::from_iter(folders.iter().filter_map(|it| LogDirs::holder(&it.join("data"))));
-            if pids.is_empty() {
+            if terminate(&folders) == 0 {
                 return Ok(());
             }
-            pids.into_iter().filter(|pid| *pid > 0).for_each(|pid| drop(os::terminate(pid)));
         }
         std::thread::sleep(POLL_INTERVAL);
     }
     Err(format!("the cluster in {} is still running; see its nodes' server.log", dir.display()))
+}
+
+/// Asks the nodes in these folders to stop. Returns how many of them are running.
+pub(super) fn terminate(folders: &[PathBuf]) -> usize {
+    let pids = folders.iter().filter_map(|it| LogDirs::holder(&it.join("data")));
+    pids.inspect(|pid| _ = *pid > 0 && os::terminate(*pid).is_ok()).count()
 }

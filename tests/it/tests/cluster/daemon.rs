@@ -25,6 +25,12 @@ impl Job {
         Vec::from_iter(line.split(',').map(|it| it.parse().unwrap_or_else(|_| panic!("{printed}"))))
     }
 
+    fn restart(&self, id: i32) {
+        let mut start = Command::new(binary());
+        start.args(["start", "-daemon"]).arg(self.0.join(&format!("c/node-{id}/server.properties")));
+        assert!(start.env("LOG_DIR", self.0.path()).status().unwrap().success());
+    }
+
     fn stop(&self) {
         assert_eq!(self.run("stop").as_deref(), Ok(""));
         wait_until("no process is left", || self.pids("/c").is_empty());
@@ -96,14 +102,62 @@ fn cluster_stop_also_stops_a_node_that_was_restarted_by_hand() {
     job.start("-n 1");
     job.kill("/c/node-1");
     wait_until("the cluster has ended", || job.pids("/c").is_empty());
-    let mut start = Command::new(binary());
-    start
-        .args(["start", "-daemon"])
-        .arg(job.0.join("c/node-1/server.properties"))
-        .env("LOG_DIR", job.0.path());
-    assert!(start.status().unwrap().success());
+    job.restart(1);
     assert_eq!(job.pids("/c").len(), 1);
     job.stop();
+}
+
+#[test]
+fn a_node_that_was_restarted_by_hand_stops_while_it_has_a_controller() {
+    let job = Job::new();
+    let servers = job.start("-n 2 --override broker.session.timeout.ms=3000");
+    job.start("-n 3");
+    job.kill("/c/node-3");
+    wait_until("the node is fenced", || brokers_count(servers[0]) == 2);
+    job.restart(3);
+    wait_until("the node is back", || brokers_count(servers[0]) == 3);
+    job.stop();
+    let logs = std::fs::read_dir(job.0.path()).unwrap().flatten();
+    let log = String::from_iter(logs.flat_map(|it| std::fs::read_to_string(it.path())));
+    assert!(log.contains("controlled shutdown") && !log.contains("timed out"), "{log}");
+}
+
+#[test]
+fn a_cluster_keeps_to_its_own_folder() {
+    let job = Job::new();
+    let start = |dir: &str| {
+        corelog(&format!("cluster start -daemon --port 0 -n 1 --dir {}", job.0.join(dir).display()))
+    };
+    start("gone/../c").unwrap();
+    std::fs::remove_dir(job.0.join("gone")).unwrap();
+    job.stop();
+    job.start("");
+    job.stop();
+    assert!(
+        Command::new("cp").arg("-a").arg(job.0.join("c")).arg(job.0.join("copy")).status().unwrap().success()
+    );
+    assert!(start("copy").unwrap_err().contains("copied or moved"));
+}
+
+#[test]
+fn of_starts_at_once_in_one_folder_exactly_one_succeeds() {
+    let job = Job::new();
+    let results = std::thread::scope(|scope| {
+        [(); 8].map(|()| scope.spawn(|| job.run("start -daemon --port 0 -n 3"))).map(|it| it.join().unwrap())
+    });
+    let errors = Vec::from_iter(results.iter().filter_map(|it| it.as_ref().err()));
+    assert!(errors.len() == 7 && errors.iter().all(|it| it.contains("already running")), "{results:?}");
+    job.stop();
+}
+
+#[test]
+fn a_mistyped_override_is_reported_to_the_caller() {
+    let job = Job::new();
+    let mut start = Command::new(binary());
+    start.args("cluster start -daemon --port 0 -n 1 --override num.partition=2 --dir".split(' '));
+    let done = start.arg(job.0.join("c")).output().unwrap();
+    let errors = String::from_utf8_lossy(&done.stderr);
+    assert!(done.status.success() && errors.contains("did you mean num.partitions?"), "{done:?}");
 }
 
 #[test]
