@@ -1,8 +1,8 @@
 //! Tiered storage: a catch-up from the remote tier and small produces beside it, on both brokers; on Corelog
 //! alone, a store with latency, memory and a new replica.
 //!
-//! The brokers are compared on `LocalTieredStorage`, the one store that both have. Its files are in the page
-//! cache, so the figures are those of the brokers and not of a disk.
+//! The brokers are compared on `LocalTieredStorage`, the one store that both have. Each round reads its files
+//! from the disk, and then from the page cache, where the figures are those of the brokers alone.
 
 mod alone;
 mod bucket;
@@ -13,6 +13,7 @@ use std::io;
 use std::path::Path;
 use std::process::Command;
 
+use crate::measurements::beside::evict;
 use crate::rig::baseline::Baseline;
 use crate::rig::report::Bound::{AtLeast, AtMost};
 use crate::rig::report::{Against, Report};
@@ -41,9 +42,10 @@ pub struct Run {
 pub fn compare(run: &Run) -> io::Result<Report> {
     let Run { rounds, seconds, segments_count, metadata_segments_count, .. } = run;
     let method = format!(
-        "Both brokers on `LocalTieredStorage` in the page cache; broker on one CPU, generator on the other; {rounds} rounds. In \
+        "Both brokers on `LocalTieredStorage`; broker on one CPU, generator on the other; {rounds} rounds. In \
          alternating order, one consumer catches up on {PARTITIONS_COUNT} partitions of {segments_count} remote segments of {} MiB, \
-         with batches of {} KiB and 1 MiB for each partition in a Fetch. Then {PRODUCES_PER_SECOND} small produces a second run for \
+         with batches of {} KiB and 1 MiB for each partition in a Fetch: first from the disk (`cold`), then from the \
+         page cache. Then {PRODUCES_PER_SECOND} small produces a second run for \
          {seconds} s alone, and again while another topic is copied and that consumer is held to {} MB/s.\n\n\
          `s3` is Aiven's layout, without compression or encryption, on a server inside the generator that can delay every response \
          by {LATENCY_MS} ms. The topic has twice as many segments, and the node is restarted before each catch-up. Memory is the \
@@ -55,6 +57,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     );
     let mut report = run.setup.begin("tiered", "Tiered storage", &method)?;
     report.baseline = Some(run.baseline);
+    report.goal("cold catch-up", "mb_per_s", Against::Kafka, AtLeast(1.0));
     report.goal("catch-up", "mb_per_s", Against::Kafka, AtLeast(1.5));
     report.goal("produces", "p99_ratio", Against::Nothing, AtMost(2.0));
     report.goal("s3", "delayed_mb_per_s", Against::Own("mb_per_s"), AtLeast(0.8));
@@ -86,8 +89,13 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     for _ in 0..run.rounds {
         for (running, tiered, warmed) in &mut brokers {
             sys::sync_filesystem(&fs::File::open(&store)?)?;
-            let speed = warmed.during(|| tiered.catch_up(running.at, |_| true))?.megabytes_per_second();
-            report.add("catch-up", running.server(), &[("mb_per_s", speed)]);
+            for folder in fs::read_dir(&store)? {
+                evict(&folder?.path())?;
+            }
+            for row in ["cold catch-up", "catch-up"] {
+                let speed = warmed.during(|| tiered.catch_up(running.at, |_| true))?.megabytes_per_second();
+                report.add(row, running.server(), &[("mb_per_s", speed)]);
+            }
         }
         brokers.reverse();
     }
