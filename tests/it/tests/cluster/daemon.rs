@@ -119,7 +119,7 @@ fn a_node_that_was_restarted_by_hand_stops_while_it_has_a_controller() {
     job.stop();
     let logs = std::fs::read_dir(job.0.path()).unwrap().flatten();
     let log = String::from_iter(logs.flat_map(|it| std::fs::read_to_string(it.path())));
-    assert!(log.contains("controlled shutdown") && !log.contains("timed out"), "{log}");
+    assert!(log.contains("msg=stopped") && !log.contains("timed out"), "{log}");
 }
 
 #[test]

@@ -156,8 +156,8 @@ fn a_restricted_user_sees_unknown_counts_once_the_dedicated_controller_is_down()
     cluster.tool("acls", "--add --allow-principal User:* --operation ClusterAction --cluster").unwrap();
     let api = Api::open(admin);
     api.until_rows("topics", &[], "rows", "name offline sizeBytes", &["t 0 null"]);
-    assert_eq!(cluster[1].times_logged("denied"), 0, "{}", cluster[1].log());
-    cluster[1].kill();
+    assert!(cluster[1].stop().success());
+    assert!(!cluster[1].log().contains("DefaultDeny"), "{}", cluster[1].log());
     api.until_rows("topics", &[], "rows", "name offline sizeBytes", &["t null null"]);
 }
 
