@@ -36,6 +36,7 @@ const LATENCY: Duration = Duration::from_millis(2);
 const MB_PER_SECOND: u64 = 300;
 /// Keeps the device's gate at work, as on any broker with producers.
 const PRODUCES_PER_SECOND: f64 = 4.0;
+const WARM_PRODUCES_PER_SECOND: f64 = 2000.0;
 
 pub fn compare(run: &Run) -> io::Result<Report> {
     let method = format!(
@@ -82,10 +83,10 @@ fn measure(
     let small = create_topic(&mut connection, "small", 1)?;
     workload::wait_for_end(&mut connection, &small, 0)?;
     let time = (0, (run.seconds * SECOND as f64) as u64);
-    let load = MixedLoad {
-        readers: Some(readers),
-        ..MixedLoad::small(running.at, small, PRODUCES_PER_SECOND, time)
-    };
+    let [load, busy] = [PRODUCES_PER_SECOND, WARM_PRODUCES_PER_SECOND].map(|rate| MixedLoad {
+        readers: Some(readers.clone()),
+        ..MixedLoad::small(running.at, small.clone(), rate, time)
+    });
     let round = || {
         evict(&running.data())?;
         sys::sync_filesystem(&File::open(volume.path())?)?;
@@ -94,7 +95,12 @@ fn measure(
         volume.set_limits(Limits::default());
         if signals::is_stopped() { Err(io::ErrorKind::Interrupted.into()) } else { measured }
     };
-    let mut warmed = run.baseline.warm_on(&[&running], || round().map(drop))?;
+    // A round alone has too few requests to warm a JVM.
+    let pass = || {
+        (0..4).try_for_each(|_| load::run_until(&busy, &mut |_| {}, &signals::is_stopped).map(drop))?;
+        round().map(drop)
+    };
+    let mut warmed = run.baseline.warm_on(&[&running], pass)?;
     for _ in 0..run.rounds {
         report.add(row, server, &[("read_mb_per_s", warmed.during(round)?.read_rate / 1e6)]);
     }
