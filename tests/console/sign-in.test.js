@@ -16,7 +16,7 @@ const PACKAGE = "org.apache.kafka.common.security";
 const [issuerKeys, otherKeys] = [0, 1].map(() => generateKeyPairSync("ec", { namedCurve: "P-256" }));
 const folder = mkdtempSync(join(tmpdir(), "corelog-jwks-"));
 const jwks = join(folder, "keys.json");
-writeFileSync(jwks, JSON.stringify({ keys: [{ ...issuerKeys.publicKey.export({ format: "jwk" }), kid: "1" }] }));
+writeFileSync(jwks, JSON.stringify({ keys: [{ ...issuerKeys.publicKey.export({ format: "jwk" }), kid: "1", use: "sig" }] }));
 process.env.KAFKA_OPTS = `-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=file:${jwks}`;
 after(() => rmSync(folder, { recursive: true }));
 
