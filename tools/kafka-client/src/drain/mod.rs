@@ -187,8 +187,8 @@ pub fn restore(
             }
             saved.brokers.retain(|id| others.contains(id));
             let warning = delete(cluster, broker, &saved, file)?;
-            // Of two restores at once, each may have kept the other's broker at the end. A drain that has just
-            // begun may give this broker more orders, which are then saved again.
+            // Of two restores at once, each may have kept the other's broker at the end. A drain that has
+            // just begun may give this broker more orders, which are then saved again.
             let restored = saved.orders.clone();
             let drained = overlap::align(cluster, broker, &mut saved, file, &now)?;
             if !others.is_subset(&drained) || saved.orders != restored {
