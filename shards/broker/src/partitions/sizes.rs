@@ -48,6 +48,7 @@ fn listed(node: &Node, key: PartitionKey, entry: &Entry) -> Option<LogSize> {
     match entry.state() {
         ReplicaState::Open(partition) => Some(of(partition)),
         ReplicaState::Truncating(partition, 0) => is_wanted(node, key).then(|| of(partition)),
+        _ if entry.is_blocked() => None,
         // Another broker must not take this for the final state of an emptied replica.
         _ => Some(LogSize { end: Offset::NONE, ..of_empty(key, entry, entry.creation_dir()?) }),
     }

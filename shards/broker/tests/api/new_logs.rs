@@ -196,6 +196,30 @@ fn requests_wait_while_a_deleted_topic_keeps_the_name() {
     assert_eq!([code(&mut rig, produced), offsets(&mut rig)], [Some(0), Some(0)]);
 }
 
+#[test]
+fn a_log_that_stays_missing_delays_produces_only_once() {
+    let blocked = || {
+        let mut rig = Rig::shards(&[]);
+        rig.topic("t", 1, 1);
+        rig.fail_always(Kind::Change, "");
+        rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
+        rig.topic("t", 2, 1);
+        rig
+    };
+    for mut rig in [creating(1), blocked()] {
+        let first = produce(&mut rig, 1, 30_000);
+        rig.pass(9_000);
+        let second = produce(&mut rig, 1, 30_000);
+        rig.pass(1_010);
+        let third = produce(&mut rig, 1, 30_000);
+        assert_eq!([first, second, third].map(|sent| code(&mut rig, sent)), [Some(6); 3]);
+    }
+    let mut rig = blocked();
+    rig.pass(1_000);
+    let listed = rig.request(4, &DescribeLogDirsRequest { topics: None, ..Default::default() });
+    assert!(listed.results[0].topics.is_empty(), "the balancer would wait for it to catch up");
+}
+
 /// The shard creates 256 logs at a time, and queues the others.
 #[test]
 fn describe_log_dirs_lists_queued_logs_whether_or_not_they_are_named() {

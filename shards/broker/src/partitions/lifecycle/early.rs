@@ -1,9 +1,9 @@
 //! Holds the requests of clients that arrive while the log of a new partition is being created. Clients see a
 //! new topic before its directories are durable, and not every client retries an error.
 //!
-//! A Produce or DeleteRecords waits for half of its timeout. The other requests have none, and block their
-//! connections. So they share one deadline per log, and a disk that hangs delays them only once. A fetch is
-//! not held: until that deadline the partition counts as empty.
+//! The deadlines count from a log's first request, so a disk that hangs delays a connection only once.
+//! A Produce or DeleteRecords also waits no longer than half of its timeout. The other requests have none,
+//! and share a shorter deadline. A fetch is not held: until that deadline the partition counts as empty.
 //!
 //! Invariants:
 //! - The requests are replayed in arrival order, before any later request.
@@ -32,7 +32,7 @@ const SHARED_WAIT_MS: i64 = 2_000;
 /// What waits for one log.
 #[derive(Default)]
 pub struct Early {
-    /// The first request's arrival, from which the shared deadline counts.
+    /// The first request's arrival, from which the deadlines count.
     pub since: Option<Mono>,
     /// The fetches to wake.
     pub watches: Vec<Requester>,
@@ -77,7 +77,7 @@ impl Partitions {
     pub fn is_awaited_empty(&mut self, now: Mono, node: &mut Node, key: PartitionKey) -> bool {
         self.is_being_created(key)
             && led_epoch(node, key).is_some()
-            && self.shared_deadline(now, node, key).is_some()
+            && self.deadline(now, node, key, SHARED_WAIT_MS).is_some()
     }
 
     fn is_being_created(&self, key: PartitionKey) -> bool {
@@ -108,16 +108,17 @@ impl Partitions {
             PartitionRequest::DeleteRecords { deadline, .. } if is_client => {
                 (deadline.0.saturating_sub(now.0) / 1_000_000) as i64
             }
-            _ if is_client && shares_deadline(request, epoch) => return self.shared_deadline(now, node, key),
+            _ if is_client && shares_deadline(request, epoch) => {
+                return self.deadline(now, node, key, SHARED_WAIT_MS);
+            }
             _ => return None,
         };
-        early.since.get_or_insert(now);
-        Some(now.after_ms((timeout_ms / 2).clamp(0, WAIT_MS_MAX)))
+        Some(self.deadline(now, node, key, WAIT_MS_MAX)?.min(now.after_ms((timeout_ms / 2).max(0))))
     }
 
     /// `None` once it has passed.
-    fn shared_deadline(&mut self, now: Mono, node: &mut Node, key: PartitionKey) -> Option<Mono> {
-        let until = self.unopened(key).early.since.get_or_insert(now).after_ms(SHARED_WAIT_MS);
+    fn deadline(&mut self, now: Mono, node: &mut Node, key: PartitionKey, wait_ms: i64) -> Option<Mono> {
+        let until = self.unopened(key).early.since.get_or_insert(now).after_ms(wait_ms);
         node.metrics.expired.new_log += u64::from(until <= now);
         (now < until).then_some(until)
     }

@@ -381,7 +381,10 @@ impl Partitions {
                     None => self.lifecycle.leaving.push(key),
                 }
             }
-            ReplicaState::Offline(_) if !is_wanted(node, key) => self.leave(node, key, effects),
+            ReplicaState::Offline(_) if !is_wanted(node, key) => {
+                self.leave(node, key, effects);
+                self.maybe_closed(node);
+            }
             ReplicaState::Open(_) | ReplicaState::Waiting(_) | ReplicaState::Offline(_)
                 if self.lifecycle.queue.stage == Stage::Closing =>
             {

@@ -27,8 +27,8 @@ use crate::partitions::{Operation, Partitions};
 
 /// The first backoff for a blocked directory. It doubles up to a second.
 const FIRST_RETRY_MS: i64 = 10;
-/// A warning is logged after this many attempts.
-const SILENT_COUNT: u8 = 7;
+/// After this many attempts a warning is logged, and DescribeLogDirs omits the replica.
+pub(super) const SILENT_COUNT: u8 = 7;
 
 impl Partitions {
     /// Removes a partition from the checkpoint files. They are keyed by name, so the name is freed only

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use protocol::BrokerId;
 
 use super::early::Early;
+use super::removal::SILENT_COUNT;
 use crate::node::found::FoundDir;
 use crate::partitions::partition::Partition;
 
@@ -137,6 +138,11 @@ impl Entry {
         let log = self.pending()?;
         self.counted_dir
             .filter(|_| log.found.is_none() && !log.has_failed && log.availability.offline.is_none())
+    }
+
+    /// Whether its directory's name has been taken for longer than a deleted topic needs to free it.
+    pub fn is_blocked(&self) -> bool {
+        self.pending().is_some_and(|log| log.tries_count == SILENT_COUNT)
     }
 
     pub fn unopened(&mut self) -> Option<&mut Unopened> {
