@@ -21,7 +21,7 @@ use std::fs::{File, TryLockError};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, ToSocketAddrs};
 use std::ops::Range;
 use std::os::linux::net::SocketAddrExt;
-use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::os::unix::net::{self, UnixListener};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -76,7 +76,7 @@ pub fn detach(spec: &ClusterOptions) -> Result<u8, String> {
         .ok_or_else(|| format!("the start has timed out; check the disk of {}", spec.dir))
 }
 
-/// Runs until a signal or a stop request arrives, or all nodes have exited. Returns the exit code.
+/// Runs until a signal or a stop request arrives, or the nodes or the folder are gone. Returns the exit code.
 pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
     let failed = |error: std::io::Error| format!("{}: {error}", spec.dir);
     let checked = |dir: std::io::Result<PathBuf>| {
@@ -108,8 +108,7 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
     let start = |folder| Node::start(folder, spec).map_err(|why| output::print_error(&why)).ok();
     let mut nodes: Vec<Node> = folders.into_iter().map_while(start).collect();
     let (deadline, mut is_ready, mut is_healthy) = (Instant::now() + JOIN_TIMEOUT, false, true);
-    // No command could stop a cluster whose folder is gone.
-    while is_healthy && dir.exists() && !dir.join(STOP_REQUEST).exists() {
+    while is_healthy && is_at(&lock, &dir) && !dir.join(STOP_REQUEST).exists() {
         match signals.recv_timeout(if is_ready { POLL_INTERVAL } else { POLL_INTERVAL / 5 }) {
             // Each node logs a thread dump. One that is still starting has inherited the signal mask.
             Ok(libc::SIGQUIT) => {
@@ -140,9 +139,15 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
             daemon::report_error(&format!("the cluster does not serve after 60 s; see {}/*/{LOG}", spec.dir));
         }
     }
-    // Nodes that were restarted by hand need the controllers too.
-    let others = existing_folders(&dir).into_iter().filter(|it| nodes.iter().all(|node| node.folder != *it));
-    stop::terminate(&Vec::from_iter(others.filter(|_| dir.join(STOP_REQUEST).exists())));
+    if !is_at(&lock, &dir) {
+        // A clean shutdown would write into the cluster that has the path by now.
+        nodes.iter_mut().for_each(|node| drop(node.process.kill()));
+    } else if dir.join(STOP_REQUEST).exists() {
+        // Nodes that were restarted by hand need the controllers too.
+        let mut others = existing_folders(&dir);
+        others.retain(|it| nodes.iter().all(|node| node.folder != *it));
+        stop::terminate(&others);
+    }
     // Brokers stop first, because controlled shutdown needs a controller.
     for together in nodes.chunk_by_mut(|a, b| a.is_controller == b.is_controller).rev() {
         for node in &*together {
@@ -196,6 +201,12 @@ pub(super) fn is_running(dir: &Path) -> bool {
 /// no other command reaches it.
 fn is_held(dir: &File) -> bool {
     matches!(dir.try_lock(), Err(TryLockError::WouldBlock))
+}
+
+/// Whether the folder is still at its path. Otherwise no command can reach the cluster.
+fn is_at(folder: &File, path: &Path) -> bool {
+    let id = |it: std::io::Result<std::fs::Metadata>| it.ok().map(|it| (it.dev(), it.ino()));
+    id(folder.metadata()) == id(path.metadata())
 }
 
 fn take_start_request(folder: &Path) -> bool {

@@ -33,6 +33,9 @@ pub fn run(dir: &Path) -> Result<(), String> {
 
 /// Asks the nodes in these folders to stop. Returns how many of them are running.
 pub(super) fn terminate(folders: &[PathBuf]) -> usize {
-    let pids = folders.iter().filter_map(|it| LogDirs::holder(&it.join("data")));
-    pids.inspect(|pid| _ = *pid > 0 && os::terminate(*pid).is_ok()).count()
+    let pids = Vec::from_iter(folders.iter().filter_map(|it| LogDirs::holder(&it.join("data"))));
+    for pid in pids.iter().filter(|pid| **pid > 0) {
+        let _ = os::terminate(*pid);
+    }
+    pids.len()
 }

@@ -189,3 +189,18 @@ fn a_daemon_cluster_holds_no_pipe_of_its_caller_and_ends_with_its_folder() {
     std::fs::rename(job.0.join("c"), job.0.join("gone")).unwrap();
     wait_until("no process is left", || job.pids("/c").is_empty());
 }
+
+#[test]
+fn a_cluster_whose_folder_is_replaced_ends_without_writing_into_the_new_one() {
+    let job = Job::new();
+    job.start("-n 1");
+    let (data, signal) = (job.0.join("c/node-1/data"), |name| {
+        job.pids("/c").into_iter().for_each(|pid| _ = it::process::signal(pid, name));
+    });
+    signal("STOP");
+    std::fs::remove_dir_all(job.0.join("c")).unwrap();
+    std::fs::create_dir_all(&data).unwrap();
+    signal("CONT");
+    wait_until("no process is left", || job.pids("/c").is_empty());
+    assert!(!data.join(".kafka_cleanshutdown").exists());
+}
