@@ -29,9 +29,9 @@ impl Maintenance {
         Self { cluster, folder: Folder::new("overlap"), drained: BTreeSet::new() }
     }
 
-    fn run(&self, verb: &str, id: i32, file: &str) {
+    fn run(&self, verb: &str, id: i32, file: &str) -> String {
         let args = format!("--broker {id} --file {}", self.folder.join(file).display());
-        self.cluster.tool(&format!("cluster {verb}"), &args).unwrap();
+        self.cluster.tool(&format!("cluster {verb}"), &args).unwrap()
     }
 
     /// Drains or restores each of the brokers in turn. `file` names its file.
@@ -39,7 +39,10 @@ impl Maintenance {
         for &id in ids {
             let verb = if self.drained.contains(&id) { "restore" } else { "drain" };
             self.drained = &self.drained ^ &[id].into();
-            self.run(verb, id, &file(id));
+            let printed = self.run(verb, id, &file(id));
+            for other in self.drained.iter().filter(|_| verb == "restore") {
+                assert!(printed.contains(&format!("Broker {other} stays last")), "{printed}");
+            }
             self.cluster.wait_for("t", &format!("the drained brokers are last after {verb} {id}"), |it| {
                 it.leader == it.replicas[0] && it.replicas.is_sorted_by_key(|id| self.drained.contains(id))
             });

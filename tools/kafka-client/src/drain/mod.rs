@@ -194,6 +194,8 @@ pub fn restore(
             if !others.is_subset(&drained) || saved.orders != restored {
                 continue;
             }
+            lines
+                .extend(drained.iter().map(|id| format!("Broker {id} stays last until it is restored too.")));
             let count = now.values().filter(|partition| partition.leader == broker).count();
             lines.push(format!("Broker {broker} leads {count} partitions."));
             return Ok(Report { remaining_count: 0, is_complete: true, lines, warning });
