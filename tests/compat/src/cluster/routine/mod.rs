@@ -52,7 +52,7 @@ const SETTINGS: [(&str, &str); 10] = [
 /// The broker that is held in its log recovery.
 const RECOVERING: i32 = 2;
 /// Most libraries choose a bootstrap server at random, so each starts several new producers.
-const NEW_PRODUCERS_COUNT: usize = 6;
+const NEW_CLIENTS_COUNT: usize = 6;
 /// A stopped broker stays away at least so long, as it does for an upgrade.
 const DOWNTIME: Duration = Duration::from_secs(3);
 /// All libraries start at once, and the internal topics are created meanwhile.
@@ -150,6 +150,11 @@ impl Run {
         for pause_ms in (600..1_200).step_by(40) {
             start("platformatic", Role::Producer, "output", pause_ms);
         }
+        // Its consumers and copiers hang after a few errors, on Kafka too. Which errors is chance as well.
+        for pause_ms in (600..1_200).step_by(60) {
+            start("platformatic", Role::Consumer, "input", 0);
+            start("platformatic", Role::Copier, "input", pause_ms);
+        }
         let find_idle = || {
             let all = run.applications.all();
             let idle = all.iter().find(|it| it.progress.len() < 2)?;
@@ -196,10 +201,13 @@ impl Run {
             .wait_at_most(KAFKA_START_MAX, "the recovery opens the segment", |_| is_held());
         let bootstraps = [self.bootstrap(&[RECOVERING, 1]), self.bootstrap(&[3, RECOVERING])];
         for library in LIBRARIES {
-            for bootstrap in bootstraps.iter().cycle().take(NEW_PRODUCERS_COUNT) {
+            for bootstrap in bootstraps.iter().cycle().take(NEW_CLIENTS_COUNT) {
                 self.applications.start(library, Role::NewProducer, "output", 3_600_000, bootstrap);
             }
-            self.applications.start(library, Role::NewConsumer, "input", 0, &bootstraps[0]);
+            // The later errors of Platformatic's consumer depend on which broker is its coordinator.
+            for _ in 0..if library == "platformatic" { NEW_CLIENTS_COUNT } else { 1 } {
+                self.applications.start(library, Role::NewConsumer, "input", 0, &bootstraps[0]);
+            }
         }
         sleep(STALL + Duration::from_secs(5));
         assert!(is_held(), "the kernel has broken the lease early");
