@@ -54,6 +54,7 @@ fn a_pass_after_a_failure_of_the_same_binary_is_recorded_only_with_a_cause() {
         ("a", "2", Some("the same"), "FAIL", "=a (exit status 2)"),
         ("a", "0", None, "FAIL", "=a (exit status 2)"),
         ("b", "0", None, "PASS", "=a (exit status 2)"),
+        ("b", "0", Some("found later"), "PASS", "=a (exit status 2) cause: found later"),
     ] {
         let mut run = Command::new(dir.join("tests/run"));
         run.args(["--only", "sim:x"]).args(cause.iter().flat_map(|cause| ["--cause", cause]));
