@@ -17,10 +17,8 @@ const SUMMARY: &str = "Of Kafka's own integration tests";
 /// The overview names this many commits of a row. The appendix names all.
 const COMMITS_MAX: usize = 2;
 /// The commits of saved results that belong to an earlier release.
-const EARLIER_COMMITS: [&str; 13] = [
-    "2b31d728", "2fe4d72c", "3d6cef5d", "438b5ef7", "43f20e1a", "5236eca6", "53fc00c3", "74c853c6",
-    "8c08aa30", "8eeebace", "aa6ec21d", "cf2aac7a", "cf9de875",
-];
+const EARLIER_COMMITS: [&str; 7] =
+    ["2b31d728", "2fe4d72c", "334e6867", "43f20e1a", "53fc00c3", "cf9de875", "dbb53033"];
 /// The appendix names the tests of a reason up to this count, and all that fail.
 const NAMES_MAX: usize = 6;
 
