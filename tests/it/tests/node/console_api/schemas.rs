@@ -227,3 +227,11 @@ fn one_binary_record_that_starts_with_zeros_gives_a_topic_of_text_no_schema() {
         assert_eq!(produce(&api, "t", &Value::Null, &text("third"), "value/data").unwrap(), "third");
     }
 }
+
+#[test]
+fn text_is_not_written_beside_schema_records_while_the_registry_is_down() {
+    let (node, api, _) = with_registry(vec![("/schemas/ids/1", json!(503))]);
+    fill(&node, "t", None, &[b"first", &framed(1, &[14])], &[]);
+    let error = produce(&api, "t", &Value::Null, &text("{}"), "offset").unwrap_err();
+    assert!(error.contains("have a schema"), "{error}");
+}

@@ -67,7 +67,9 @@ export function EditConfig({ config, confirm, save, onClose }) {
   const body = [
     inline("Now:", value(config), muted(SOURCES[config.source])),
     !isRemoved && field("Value", textInput(bind("value"))),
-    (config.source === "topic" || config.source === "group") && checkbox("Remove the override, and use the broker's value", isRemoved, setRemoved),
+    config.source === "topic" || config.source === "group"
+      ? checkbox("Remove the override, and use the broker's value", isRemoved, setRemoved)
+      : muted("Only another value is saved as an override."),
     confirm !== undefined && notice("warning", "A change of this config can delete records."),
   ];
   return h(Dialog, { title: `Edit ${config.name}`, body, submit: "Save", confirm, onSubmit, onClose });
