@@ -35,7 +35,7 @@ enum Condition {
     ShareAbove(f64, &'static str),
     /// A counter has risen within these minutes, in a series with one of these label values if any are given.
     Rose(u32, &'static [&'static str]),
-    /// The series of a counter have together risen by more than this.
+    /// The series of a counter have together risen by more than this per window.
     RoseBy(f64),
     /// A counter has risen by more than this share of another.
     RoseByShare(f64, &'static str),
@@ -304,7 +304,8 @@ impl Rule {
                     (is_wanted && value > earlier).then_some(value - earlier)
                 }
                 Condition::RoseBy(limit) => {
-                    Some(rise(self.metric)).filter(|it| value > earlier && *it > limit)
+                    let windows_count = (span_s / self.window_s()).max(1.0);
+                    (value > earlier && rise(self.metric) > limit * windows_count).then_some(value - earlier)
                 }
                 Condition::RoseByShare(limit, total) => percent(rise(self.metric), rise(total), limit),
                 Condition::MeanBelow(limit) => {
@@ -421,6 +422,7 @@ mod tests {
             |count| [("kafka_server_socket_server_metrics_failed_authentication_total", "SASL", count)];
         assert!(check(&mut Alerts::default(), 100.0, &failed(10.0)).is_empty());
         assert_eq!(check(&mut Alerts::default(), 100.0, &failed(11.0)), ["warning logins_failing"]);
+        assert!(check(&mut Alerts::default(), 86_400.0, &failed(1_000.0)).is_empty());
     }
 
     #[test]
