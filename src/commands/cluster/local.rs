@@ -46,6 +46,7 @@ pub(super) const STOP_REQUEST: &str = "stop";
 /// An empty file in the cluster's folder, until its first nodes are all formatted.
 const INCOMPLETE: &str = ".incomplete";
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(5);
 const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The options of `cluster start`.
@@ -139,10 +140,7 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
             daemon::report_error(&format!("the cluster does not serve after 60 s; see {}/*/{LOG}", spec.dir));
         }
     }
-    if !is_at(&lock, &dir) {
-        // A clean shutdown would write into the cluster that has the path by now.
-        nodes.iter_mut().for_each(|node| drop(node.process.kill()));
-    } else if dir.join(STOP_REQUEST).exists() {
+    if dir.join(STOP_REQUEST).exists() && is_at(&lock, &dir) {
         // Nodes that were restarted by hand need the controllers too.
         let mut others = existing_folders(&dir);
         others.retain(|it| nodes.iter().all(|node| node.folder != *it));
@@ -150,10 +148,15 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
     }
     // Brokers stop first, because controlled shutdown needs a controller.
     for together in nodes.chunk_by_mut(|a, b| a.is_controller == b.is_controller).rev() {
-        for node in &*together {
+        for node in together.iter().filter(|_| is_at(&lock, &dir)) {
             let _ = os::terminate(node.process.id() as i32);
         }
+        while is_at(&lock, &dir) && together.iter_mut().any(|it| matches!(it.process.try_wait(), Ok(None))) {
+            std::thread::sleep(EXIT_POLL_INTERVAL);
+        }
         for node in together {
+            // Without its folder, a clean shutdown would write into the cluster that has the path by now.
+            let _ = node.process.kill();
             is_healthy &= node.process.wait().is_ok_and(|status| status.success());
         }
     }
@@ -206,7 +209,7 @@ fn is_held(dir: &File) -> bool {
 /// Whether the folder is still at its path. Otherwise no command can reach the cluster.
 fn is_at(folder: &File, path: &Path) -> bool {
     let id = |it: std::io::Result<std::fs::Metadata>| it.ok().map(|it| (it.dev(), it.ino()));
-    id(folder.metadata()) == id(path.metadata())
+    id(path.metadata()).is_some_and(|it| Some(it) == id(folder.metadata()))
 }
 
 fn take_start_request(folder: &Path) -> bool {

@@ -204,3 +204,18 @@ fn a_cluster_whose_folder_is_replaced_ends_without_writing_into_the_new_one() {
     wait_until("no process is left", || job.pids("/c").is_empty());
     assert!(!data.join(".kafka_cleanshutdown").exists());
 }
+
+#[test]
+fn a_cluster_that_is_stopping_is_killed_when_its_folder_goes() {
+    let job = Job::new();
+    job.start("-n 1");
+    let node = job.pids("/c/node-1").remove(0);
+    let _ = it::process::signal(&node, "STOP");
+    std::fs::write(job.0.join("c/stop"), "").unwrap();
+    wait_until("SIGTERM is pending", || {
+        let status = std::fs::read_to_string(format!("/proc/{node}/status")).unwrap();
+        status.lines().any(|line| line.starts_with("ShdPnd") && line.ends_with("4000"))
+    });
+    std::fs::remove_dir_all(job.0.join("c")).unwrap();
+    wait_until("no process is left", || job.pids("/c").is_empty());
+}
