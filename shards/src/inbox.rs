@@ -33,7 +33,7 @@ pub enum Command {
     Leave { listener: ListenerId },
     /// Close the least recently used connection that is not on the `spared` listener.
     Evict { spared: Option<ListenerId> },
-    /// A job ended, or was cancelled.
+    /// A job ended, or was cancelled. Its time is CPU time: a wait for the disk costs no client its quota.
     JobDone(Option<JobResult>, std::time::Duration),
     /// The remote store has completed a request.
     StoreDone { token: Token, result: StoreResult },

@@ -233,10 +233,10 @@ fn work(tasks: Tasks<QueuedJob>, nice: i32, disk: &dyn Disk) {
     }
     let mut scratch = Scratch::new();
     for QueuedJob { job, inbox, epoch, current, in_flight } in tasks {
-        let began = crate::clock::mono();
+        let before = sys::thread::cpu_time();
         let result = (current.load(Ordering::Relaxed) == epoch).then(|| job(disk, &mut scratch));
         drop(in_flight);
-        inbox.put(Command::JobDone(result, crate::clock::mono().since(began)));
+        inbox.put(Command::JobDone(result, sys::thread::cpu_time().saturating_sub(before)));
     }
 }
 
