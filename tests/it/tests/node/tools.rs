@@ -138,3 +138,16 @@ fn a_final_comma_of_a_list_is_ignored() {
         assert_eq!(node.tool(&format!("{line},")), node.tool(&line));
     }
 }
+
+#[test]
+fn a_streams_reset_waits_for_the_mutation_quota() {
+    let node = Node::up("tools", &[]);
+    let run =
+        |line: &str| it::cluster::corelog(&format!("{line} --bootstrap-server {}", node.address())).unwrap();
+    for store in ["a", "b"] {
+        run(&format!("topics --create --topic app-{store}-changelog --partitions 12"));
+    }
+    run("configs --alter --entity-type clients --entity-default --add-config controller_mutation_rate=1");
+    run("streams-application-reset --application-id app");
+    assert!(!run("topics --list").contains("app-"));
+}

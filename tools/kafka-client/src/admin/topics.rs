@@ -14,7 +14,7 @@ use protocol::client::describe_topic_partitions::{
 use protocol::client::list_partition_reassignments::{
     ListPartitionReassignmentsRequest, ListPartitionReassignmentsTopics,
 };
-use protocol::{ApiKey, Uuid};
+use protocol::{ApiKey, ErrorCode, Uuid};
 use std::collections::BTreeMap;
 
 /// A topic and its partitions, by index.
@@ -165,10 +165,15 @@ impl Cluster {
 
     /// Deletes topics. Returns the first error.
     pub fn delete_topics(&mut self, names: &[String]) -> Result<(), Exception> {
-        self.delete_each_topic(names).into_values().collect()
+        self.delete_or_retry(names, None).into_values().collect()
     }
 
+    /// Also waits for the mutation quota, as Kafka's tools for streams do.
     pub fn delete_each_topic(&mut self, names: &[impl AsRef<str>]) -> ByName<()> {
+        self.delete_or_retry(names, Some(ErrorCode::ThrottlingQuotaExceeded.code()))
+    }
+
+    fn delete_or_retry(&mut self, names: &[impl AsRef<str>], retried: Option<i16>) -> ByName<()> {
         use protocol::client::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
         self.call_for_each("deleteTopics", Route::Controller, names, |connection, names| {
             // Up to version 5 the request has a plain list of topic names.
@@ -183,7 +188,12 @@ impl Cluster {
                     .collect();
             }
             let topics = connection.call_highest(&request)?.responses.into_iter().map(|topic| {
-                let result = entry_result(topic.error_code, topic.error_message.as_deref());
+                let (code, message) = (topic.error_code, topic.error_message.as_deref());
+                let result = if Some(code) == retried {
+                    checked(code, message).map(Ok)
+                } else {
+                    entry_result(code, message)
+                };
                 (topic.name.unwrap_or_default().into_owned(), result)
             });
             Ok(topics.collect())

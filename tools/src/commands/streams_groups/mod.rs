@@ -295,8 +295,12 @@ fn reset_offsets(
     options.warn_of_repeats(&reset::SCENARIOS);
     let from_file = reset::read(options, &ids)?;
     let (mut plans, mut reset_ids, mut rejected) = (Vec::new(), Vec::new(), Vec::new());
-    let described = describe_groups(cluster, &ids, false);
+    let mut described = describe_groups(cluster, &ids, false);
     for id in ids {
+        // The group may have started meanwhile, and no commit fails if it has no offsets yet.
+        if options.has("delete-all-internal-topics") {
+            described.extend(describe_groups(cluster, &[&id], false));
+        }
         let group = match described[&id].clone() {
             Err(exception) if exception.is("GroupIdNotFound") => None,
             described => Some(described.map_err(Exception::wrapped)?),
