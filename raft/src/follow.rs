@@ -68,7 +68,11 @@ impl Raft {
                 follower.update_voter_at = now.mono.after_ms(UPDATE_VOTER_PERIOD_MS);
             }
             if let (Some(request), Some(peer)) = (request, free) {
-                return self.send(now, peer, request, fx).min(deadline);
+                // It takes the place of a Fetch. A leader may need longer to add or remove a voter.
+                let silence_ms = self.config.leader_silence_ms.filter(|_| self.is_voter());
+                let by =
+                    silence_ms.map_or(Mono::NEVER, |ms| self.expect_response(peer.id, now.mono.after_ms(ms)));
+                return self.send(now, peer, request, fx).min(deadline).min(by);
             }
         }
         self.fetch_from_best(now, fx).min(deadline)

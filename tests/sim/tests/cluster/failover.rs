@@ -134,25 +134,32 @@ fn check_each<T: Copy + Sync>(scenarios: &[T], run: impl Fn(u64, T) + Sync) {
 #[test]
 fn seeded_frozen_or_cut_off_nodes_are_replaced_in_time() {
     let scenarios = [FREEZE, one_way(true), one_way(false)].map(|fault| [(fault, true), (fault, false)]);
-    check_each(scenarios.as_flattened(), |seed, (fault, is_controller)| {
-        let mut scene = Scene::new(seed, COMBINED, 3, &[]);
-        let controller = scene.simulation.on(|cluster| cluster.audit.controller()).expect("one is elected");
-        let victim = BrokerId((controller as i32 + i32::from(!is_controller)) % 3);
-        let (since, leaders) = (scene.now(), [0, 1, 2].map(|index| scene.partition(index).leader));
-        let is_frozen = matches!(fault, FaultKind::Freeze(_));
-        scene.inflict(node(victim), fault, 3_200);
-        scene.simulation.pass(3_100);
-        for (index, leader) in leaders.into_iter().enumerate() {
-            let limit_ms = match (leader == victim, is_controller) {
-                (false, false) => 1_000,
-                (false, true) if is_frozen => 1_000,
-                (true, false) | (false, true) => 1_500,
-                (true, true) => 3_000,
-            };
-            scene.assert_writable(index, since, limit_ms);
-        }
-        scene.finish();
-    });
+    check_each(scenarios.as_flattened(), check_replacement);
+}
+
+#[test]
+fn a_controller_that_is_cut_off_just_before_an_update_raft_voter_is_replaced_in_time() {
+    check_replacement(250_462_827_569_214, (one_way(true), true));
+}
+
+fn check_replacement(seed: u64, (fault, is_controller): (FaultKind, bool)) {
+    let mut scene = Scene::new(seed, COMBINED, 3, &[]);
+    let controller = scene.simulation.on(|cluster| cluster.audit.controller()).expect("one is elected");
+    let victim = BrokerId((controller as i32 + i32::from(!is_controller)) % 3);
+    let (since, leaders) = (scene.now(), [0, 1, 2].map(|index| scene.partition(index).leader));
+    let is_frozen = matches!(fault, FaultKind::Freeze(_));
+    scene.inflict(node(victim), fault, 3_200);
+    scene.simulation.pass(3_100);
+    for (index, leader) in leaders.into_iter().enumerate() {
+        let limit_ms = match (leader == victim, is_controller) {
+            (false, false) => 1_000,
+            (false, true) if is_frozen => 1_000,
+            (true, false) | (false, true) => 1_500,
+            (true, true) => 3_000,
+        };
+        scene.assert_writable(index, since, limit_ms);
+    }
+    scene.finish();
 }
 
 #[test]
