@@ -197,7 +197,6 @@ impl Groups {
     ) {
         use consumer::classic_members;
         if let Some(rejection) = checks::validation_error(client.version, world.settings, &request) {
-            let rejection = consumer::heartbeat::former_member_error(self, &request).unwrap_or(rejection);
             out.push(Output::Response(request_id, rejection));
             return;
         }

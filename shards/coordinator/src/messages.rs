@@ -41,6 +41,7 @@ use protocol::client::{share_group_describe, streams_group_describe};
 use protocol::{EncodeError, ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId};
 
 use crate::log::LogEvent;
+use crate::modern::{AWAY, LEAVE};
 use crate::overview::GroupFilter;
 use crate::record::Record;
 use crate::streams::HeartbeatResult;
@@ -128,6 +129,12 @@ impl Request {
     pub fn may_wait(&self) -> bool {
         matches!(self, Self::Join(_) | Self::Sync(_) | Self::ConsumerHeartbeat(_) | Self::ShareHeartbeat(_))
             || matches!(self, Self::Delete(_) | Self::AlterShareOffsets(_) | Self::DeleteShareOffsets(_))
+    }
+
+    /// Whether a member of a KIP-848 group leaves, for good or for now.
+    #[must_use]
+    pub fn is_consumer_leave(&self) -> bool {
+        matches!(self, Self::ConsumerHeartbeat(request) if matches!(request.member_epoch, LEAVE | AWAY))
     }
 
     /// The group id; `None` for a request about the whole partition.

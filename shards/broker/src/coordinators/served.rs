@@ -5,6 +5,8 @@
 //! If an append fails or is lost, the coordinator rolls back and the dependent requests are rejected. Appends
 //! then back off, so that a full disk is not retried in a loop. A producer error causes no back-off.
 
+use std::collections::VecDeque;
+
 use coordinator::log::LogEvent;
 use coordinator::messages::{Kind, LogRecord};
 use coordinator::work::Task;
@@ -30,6 +32,10 @@ use crate::turn::Turn;
 
 /// The back-off after a failed write.
 const RETRY_MS: i64 = 100;
+/// The least time until the response to a KIP-848 leave. After `max.poll.interval.ms`, librdkafka 2.16
+/// forgets that its partitions are lost if the response comes before its main loop's next turn, and can then
+/// fail fatally. Kafka is slow enough for that.
+const LEAVE_RESPONSE_MS: i64 = 10;
 
 struct PendingRequest {
     requester: Requester,
@@ -41,6 +47,8 @@ struct PendingRequest {
     reads_committed: bool,
     /// The arrival time of a WriteShareGroupState, for its metrics.
     write_since: Option<Mono>,
+    /// The response is not sent before this time.
+    not_before: Mono,
 }
 
 pub struct Served {
@@ -61,6 +69,8 @@ pub struct Served {
     event_log: EventLog,
     requests: Map<RequestId, PendingRequest>,
     next: u64,
+    /// Responses that wait only for their [`PendingRequest::not_before`].
+    early: VecDeque<(Mono, Requester, AnyResponse)>,
     /// Appends back off until this time.
     retry_at: Mono,
     /// How long a response waits for its write.
@@ -94,6 +104,7 @@ impl Served {
             event_log: EventLog::default(),
             requests: Map::default(),
             next: 0,
+            early: VecDeque::new(),
             retry_at: Mono(0),
             commit_timeout_ms,
         }
@@ -130,11 +141,20 @@ impl Served {
         let is_write = matches!(&request, AnyRequest::ShareState(request)
             if matches!(request.operation, share_state::Operation::Write(_)));
         let write_since = is_write.then_some(turn.now.mono);
+        let is_leave = matches!(&request, AnyRequest::Group(request) if request.is_consumer_leave());
+        let not_before = turn.now.mono.after_ms(if is_leave { LEAVE_RESPONSE_MS } else { 0 });
         self.next += 1;
         let number = RequestId(self.next);
         self.requests.insert(
             number,
-            PendingRequest { requester, version: client.version, rejection, reads_committed, write_since },
+            PendingRequest {
+                requester,
+                version: client.version,
+                rejection,
+                reads_committed,
+                write_since,
+                not_before,
+            },
         );
         self.act(turn, view, |coordinator, context, out| {
             coordinator.request(context, number, &client, request, out);
@@ -341,13 +361,23 @@ impl Served {
     }
 
     fn respond(&mut self, turn: &mut Turn<'_>, number: RequestId, response: AnyResponse) {
-        let Some(PendingRequest { requester, write_since, .. }) = self.requests.remove(&number) else {
+        let Some(PendingRequest { requester, write_since, not_before, .. }) = self.requests.remove(&number)
+        else {
             return;
         };
         if let Some(since) = write_since {
             turn.node.metrics.share_writes.record(turn.now.mono.since(since).as_millis() as u64);
         }
-        turn.node.send(requester.core, Mesh::Response { requester, response: response.into() });
+        if turn.now.mono < not_before {
+            return self.early.push_back((not_before, requester, response));
+        }
+        send(turn, requester, response);
+    }
+
+    fn send_early(&mut self, turn: &mut Turn<'_>, upto: Mono) {
+        while let Some((_, requester, response)) = self.early.pop_front_if(|(at, ..)| *at <= upto) {
+            send(turn, requester, response);
+        }
     }
 
     /// Replaces the coordinator's response with an error and sends it.
@@ -433,6 +463,7 @@ impl Served {
     /// Handles the timers that have expired.
     pub fn tick(&mut self, turn: &mut Turn<'_>, view: &View) {
         self.event_log.maybe_end_window(turn.now.mono, turn.effects);
+        self.send_early(turn, turn.now.mono);
         while let Some((number, response)) = self.journal.pop_timed_out(turn.now.mono) {
             let code = group_errors::from_append_error(ErrorCode::RequestTimedOut);
             self.reject(turn, number, response, code);
@@ -457,7 +488,8 @@ impl Served {
     pub fn deadline(&self) -> Mono {
         let append = if self.journal.has_ready() { self.retry_at } else { Mono::NEVER };
         let host = self.journal.deadline().min(self.markers.deadline()).min(self.event_log.deadline());
-        self.coordinator.deadline().min(host).min(append)
+        let early = self.early.front().map_or(Mono::NEVER, |(at, ..)| *at);
+        self.coordinator.deadline().min(host).min(append).min(early)
     }
 
     /// Rejects all pending requests with NOT_COORDINATOR.
@@ -475,5 +507,10 @@ impl Served {
                 self.respond(turn, number, rejection);
             }
         }
+        self.send_early(turn, Mono::NEVER);
     }
+}
+
+fn send(turn: &mut Turn<'_>, requester: Requester, response: AnyResponse) {
+    turn.node.send(requester.core, Mesh::Response { requester, response: response.into() });
 }

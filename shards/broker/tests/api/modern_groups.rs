@@ -1,6 +1,7 @@
 //! The broker-side handling of share groups and streams groups, outside the coordinator.
 
 use broker::report::{Report, ReportRequest};
+use metadata::records::Record;
 use protocol::client::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -24,7 +25,7 @@ use protocol::{ApiKey, ErrorCode};
 use sim::assemble::Shape;
 use sim::rig::Rig;
 use sim::rig::clients::encode;
-use sim::rig::records::{broker, feature, partition_in};
+use sim::rig::records::{broker, feature, partition_in, uuid};
 
 const TOPIC: u8 = 3;
 
@@ -44,6 +45,17 @@ fn share_join() -> ShareGroupHeartbeatRequest<'static> {
         group_id: "g".into(),
         member_id: "m".into(),
         subscribed_topic_names,
+        ..Default::default()
+    }
+}
+
+fn consumer_join() -> ConsumerGroupHeartbeatRequest<'static> {
+    ConsumerGroupHeartbeatRequest {
+        group_id: "c".into(),
+        member_id: "m".into(),
+        rebalance_timeout_ms: 1_000,
+        subscribed_topic_names: Some(vec!["t".into()]),
+        topic_partitions: Some(vec![]),
         ..Default::default()
     }
 }
@@ -210,16 +222,37 @@ fn a_join_counts_as_a_rebalance_of_its_group_type_and_a_leave_does_not() {
     assert_eq!(rebalances(&rig), [0, 1, 0]);
     rig.request(1, &streams_join("missing", 1));
     assert_eq!(rebalances(&rig), [0, 1, 1]);
-    let join = ConsumerGroupHeartbeatRequest {
-        group_id: "c".into(),
-        member_id: "m".into(),
-        rebalance_timeout_ms: 1_000,
-        subscribed_topic_names: Some(vec!["t".into()]),
-        topic_partitions: Some(vec![]),
-        ..Default::default()
-    };
-    assert_eq!(rig.request(1, &join).error_code, 0);
+    assert_eq!(rig.request(1, &consumer_join()).error_code, 0);
     assert_eq!(rebalances(&rig), [1, 1, 1]);
+}
+
+#[test]
+fn a_consumer_leaves_at_once_but_its_response_takes_10_ms() {
+    let mut rig = rig();
+    rig.apply(&[feature("group.version", 1)]);
+    for (member_epoch, instance_id) in [(-1, None), (-2, Some("static"))] {
+        let join =
+            ConsumerGroupHeartbeatRequest { instance_id: instance_id.map(Into::into), ..consumer_join() };
+        assert_eq!(rig.request(1, &join).error_code, 0);
+        let leave = rig.send(1, &ConsumerGroupHeartbeatRequest { member_epoch, ..join.clone() });
+        // An instance id is free only after its member has left.
+        let successor = ConsumerGroupHeartbeatRequest { member_id: "next".into(), ..join };
+        assert_eq!(rig.request(1, &successor).error_code, 0);
+        rig.pass(9);
+        assert!(rig.take_response(leave).is_none());
+        rig.pass(1);
+        assert_eq!(rig.take_response(leave).map(|response| response.member_epoch), Some(member_epoch));
+    }
+}
+
+#[test]
+fn a_coordinator_that_is_unloaded_responds_to_a_leave_at_once() {
+    let mut rig = rig();
+    rig.apply(&[feature("group.version", 1)]);
+    assert_eq!(rig.request(1, &consumer_join()).error_code, 0);
+    let leave = rig.send(1, &ConsumerGroupHeartbeatRequest { member_epoch: -1, ..consumer_join() });
+    rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
+    assert_eq!(rig.take_response(leave).map(|response| response.error_code), Some(0));
 }
 
 #[test]

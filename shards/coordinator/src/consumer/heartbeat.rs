@@ -22,7 +22,7 @@ use super::member::{self, AWAY, Assigned, Current, MemberInfo, State};
 use super::{Rejection, membership, migration};
 use crate::events::{self, CONSUMER, Cause, MemberFields};
 use crate::groups::{self, Groups, World};
-use crate::messages::{self, Client, Output, RequestId, Response};
+use crate::messages::{Client, Output, RequestId, Response};
 use crate::modern::{self, Due, JOIN, LEAVE};
 use crate::settings::Settings;
 use crate::work::Work;
@@ -98,21 +98,6 @@ pub(crate) fn proceed(
 #[must_use]
 pub fn validation_error(settings: &Settings, version: i16, request: &Request) -> Option<WireResponse> {
     check(settings, version, request).err().map(error_response)
-}
-
-/// Replaces the INVALID_REQUEST for a join that has none of its required fields, which librdkafka takes as
-/// fatal. librdkafka 2.16 sends one after `max.poll.interval.ms` if the response to its leave came very
-/// quickly. After UNKNOWN_MEMBER_ID it revokes its partitions and joins properly.
-pub(crate) fn former_member_error(groups: &Groups, request: &messages::Request) -> Option<Response> {
-    let messages::Request::ConsumerHeartbeat(request) = request else { return None };
-    let (name, id) = (&*request.group_id, &*request.member_id);
-    let is_bare = request.member_epoch == JOIN
-        && request.rebalance_timeout_ms == -1
-        && request.topic_partitions.is_none()
-        && request.subscribed_topic_names.is_none()
-        && request.subscribed_topic_regex.is_none();
-    (is_bare && !id.trim().is_empty() && membership::maybe_group(groups, name)?.member(id).is_none())
-        .then(|| Response::ConsumerHeartbeat(error_response(Rejection::unknown_member(name, id))))
 }
 
 fn check(settings: &Settings, version: i16, request: &Request) -> Result<(), Rejection> {

@@ -3,8 +3,7 @@
 //! `NAME beat GROUP key=value ...` sends a ConsumerGroupHeartbeat. The member id is NAME, and the epoch is
 //! from the last response, or 0; `id=` and `epoch=` override them. Fields required to join have defaults, and
 //! others are omitted unless given: `topics=a+b`, `regex=`, `owns=t:0+1,u:2`, `timeout=` in milliseconds,
-//! `as=` an instance id, `by=` an assignor, `rack=`. `defaults=no` omits the required fields too.
-//! `NAME show GROUP` sends a ConsumerGroupDescribe.
+//! `as=` an instance id, `by=` an assignor, `rack=`. `NAME show GROUP` sends a ConsumerGroupDescribe.
 
 use expect_test::expect;
 use protocol::client::consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, TopicPartitions};
@@ -21,7 +20,7 @@ pub fn heartbeat<'a>(
     use coordinator::topics::Topics;
     let text = |key| get(key).map(|text| text.to_owned().into());
     let epoch = get("epoch").map_or(epoch.max(0), |epoch| epoch.parse().expect("a number"));
-    let joins = epoch == 0 && get("defaults").is_none();
+    let joins = epoch == 0;
     let topic = |word: &str| {
         let (topic, partitions) = word.split_once(':').expect("partitions follow a topic");
         TopicPartitions {
@@ -104,42 +103,6 @@ fn members_share_partitions_without_owning_one_twice() {
               a: ConsumerDescribe (group_id=g group_state=Stable group_epoch=3 assignment_epoch=3 assignor_name=uniform members=[(member_id=b member_epoch=3 client_id=b client_host=/b subscribed_topic_names=[t] assignment=(topic_partitions=[(topic_id=dAAAAAAAAAAAAAAAAAAAAA topic_name=t partitions=[2, 3])]) target_assignment=(topic_partitions=[(topic_id=dAAAAAAAAAAAAAAAAAAAAA topic_name=t partitions=[2, 3])]) member_type=1), (member_id=a member_epoch=3 client_id=a client_host=/a subscribed_topic_names=[t] assignment=(topic_partitions=[(topic_id=dAAAAAAAAAAAAAAAAAAAAA topic_name=t partitions=[0, 1])]) target_assignment=(topic_partitions=[(topic_id=dAAAAAAAAAAAAAAAAAAAAA topic_name=t partitions=[0, 1])]) member_type=1)])
             a beat g
               a: ConsumerHeartbeat (member_id=a member_epoch=3 heartbeat_interval_ms=5000)
-        "#]],
-    );
-}
-
-#[test]
-fn a_former_member_that_rejoins_without_any_field_is_told_to_start_again() {
-    check(
-        "a beat g defaults=no
-         a beat g
-         a beat g epoch=0 defaults=no
-         a beat g epoch=-1
-         a beat g defaults=no
-         a beat g defaults=no topics=t",
-        &expect![[r#"
-            a beat g defaults=no
-              a: ConsumerHeartbeat (error_code=INVALID_REQUEST error_message=RebalanceTimeoutMs must be provided in first request.)
-            a beat g
-              write ConsumerGroupMemberMetadata (group_id=g member_id=a) (client_id=a client_host=/a subscribed_topic_names=[t] rebalance_timeout_ms=30000)
-              write ConsumerGroupMetadata (group_id=g) (epoch=2 metadata_hash=-2669683862922618033)
-              write ConsumerGroupTargetAssignmentMember (group_id=g member_id=a) (topic_partitions=[(topic_id=dAAAAAAAAAAAAAAAAAAAAA partitions=[0, 1, 2, 3])])
-              write ConsumerGroupTargetAssignmentMetadata (group_id=g) (assignment_epoch=2 assignment_timestamp=10000)
-              write ConsumerGroupCurrentMemberAssignment (group_id=g member_id=a) (member_epoch=2 assigned_partitions=[(topic_id=dAAAAAAAAAAAAAAAAAAAAA partitions=[0, 1, 2, 3] assignment_epochs=[2, 2, 2, 2])])
-              a: ConsumerHeartbeat (member_id=a member_epoch=2 heartbeat_interval_ms=5000 assignment=(topic_partitions=[(topic_id=dAAAAAAAAAAAAAAAAAAAAA partitions=[0, 1, 2, 3])]))
-            a beat g epoch=0 defaults=no
-              a: ConsumerHeartbeat (error_code=INVALID_REQUEST error_message=RebalanceTimeoutMs must be provided in first request.)
-            a beat g epoch=-1
-              write ConsumerGroupCurrentMemberAssignment (group_id=g member_id=a) None
-              write ConsumerGroupTargetAssignmentMember (group_id=g member_id=a) None
-              write ConsumerGroupMemberMetadata (group_id=g member_id=a) None
-              write ConsumerGroupMetadata (group_id=g) (epoch=3)
-              write ConsumerGroupTargetAssignmentMetadata (group_id=g) (assignment_epoch=3)
-              a: ConsumerHeartbeat (member_id=a member_epoch=-1)
-            a beat g defaults=no
-              a: ConsumerHeartbeat (error_code=UNKNOWN_MEMBER_ID error_message=Member a is not a member of group g.)
-            a beat g defaults=no topics=t
-              a: ConsumerHeartbeat (error_code=INVALID_REQUEST error_message=RebalanceTimeoutMs must be provided in first request.)
         "#]],
     );
 }
