@@ -70,9 +70,7 @@ impl Raft {
             if let (Some(request), Some(peer)) = (request, free) {
                 // It takes the place of a Fetch. A leader may need longer to add or remove a voter.
                 let silence_ms = self.config.leader_silence_ms.filter(|_| self.is_voter());
-                let by =
-                    silence_ms.map_or(Mono::NEVER, |ms| self.expect_response(peer.id, now.mono.after_ms(ms)));
-                return self.send(now, peer, request, fx).min(deadline).min(by);
+                return self.send_timed(now, peer, request, silence_ms, fx).min(deadline);
             }
         }
         self.fetch_from_best(now, fx).min(deadline)
@@ -197,9 +195,28 @@ impl Raft {
                 high_watermark: self.high_watermark.unwrap_or(Offset::NONE),
             }),
         };
+        self.send_timed(now, peer, request, silence_ms, fx)
+    }
+
+    fn send_timed(
+        &mut self,
+        now: Now,
+        peer: Peer,
+        request: Request,
+        silence_ms: Option<i64>,
+        fx: &mut RaftEffects,
+    ) -> Mono {
         let id = peer.id;
         let wake = self.send(now, peer, request, fx);
         silence_ms.map_or(wake, |ms| wake.min(self.expect_response(id, now.mono.after_ms(ms))))
+    }
+
+    /// The leader has responded to an UpdateRaftVoter. The next Fetch may have to wait for a sync.
+    pub(crate) fn end_leader_silence(&mut self, now: Now) {
+        let is_timed = matches!(&self.role, Role::Follower(follower) if follower.has_fetched);
+        if is_timed && self.config.leader_silence_ms.is_some() {
+            self.reset_fetch_timeout(now, false);
+        }
     }
 
     /// Without the leader's response by then, a voter requests pre-votes, which the voters that still reach

@@ -568,7 +568,10 @@ impl Raft {
             }
             Response::UpdateVoter(at) => {
                 self.on_update_voter_result(at.error);
-                self.on_common_response(now, &at, fx).unwrap_or(at.error == code::NONE)
+                self.on_common_response(now, &at, fx).unwrap_or_else(|| {
+                    self.end_leader_silence(now);
+                    at.error == code::NONE
+                })
             }
             Response::EndQuorumEpoch(at) => {
                 if let Some(is_ok) = self.on_common_response(now, &at, fx) {

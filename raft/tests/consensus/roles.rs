@@ -751,3 +751,35 @@ fn with_fast_failover_elections_are_staggered_by_more_than_a_fetch_waits() {
         "#]],
     );
 }
+
+#[test]
+fn with_fast_failover_a_slow_sync_after_an_update_of_the_voter_starts_no_election() {
+    check(
+        "start voters=3 me=1 epoch=3 leader=2 silence=1500
+         tick 1900
+         fetched from=2 epoch=3 hw=0
+         tick 1200
+         fetched from=2 epoch=3 hw=0 records=3:1
+         updated from=2 epoch=3 leader=2
+         tick 1900
+         sync",
+        &expect![[r#"
+            > start voters=3 me=1 epoch=3 leader=2 silence=1500
+              write quorum-state: epoch 3 leader 2 voted none
+              send 2 fetch epoch 3 at 0:0 hw -1
+              leader of epoch 3: 2
+            > tick 1900
+            > fetched from=2 epoch=3 hw=0
+              send 2 fetch epoch 3 at 0:0 hw 0
+            > tick 1200
+            > fetched from=2 epoch=3 hw=0 records=3:1
+              append at 0: epoch 3 to 1
+              send 2 update epoch 3
+              sync
+            > updated from=2 epoch=3 leader=2
+            > tick 1900
+            > sync
+              send 2 fetch epoch 3 at 3:1 hw 0
+        "#]],
+    );
+}

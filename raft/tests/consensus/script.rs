@@ -316,6 +316,7 @@ fn response(command: &str, words: &Words<'_>, peer: BrokerId) -> Response {
     };
     match command {
         "voted" => Response::Vote { at: status, granted: words.has("granted") },
+        "updated" => Response::UpdateVoter(status),
         "unsupported" => Response::TopLevelError(code::UNSUPPORTED_VERSION),
         "versions" => Response::ApiVersions {
             error: code::NONE,
@@ -400,6 +401,7 @@ fn format_request(request: &Request) -> String {
         Request::Fetch(x) => {
             format!("fetch epoch {} at {} hw {}", x.epoch, format_position(x.position), x.high_watermark)
         }
+        Request::UpdateVoter(x) => format!("update epoch {}", x.epoch),
         other => format!("{other:?}"),
     }
 }

@@ -60,7 +60,8 @@ impl Quorum {
         else {
             return;
         };
-        for Call { call, .. } in self.calls.values().filter(|it| it.to == id && it.key == ApiKey::Fetch) {
+        let is_timed = |it: &&Call| it.to == id && matches!(it.key, ApiKey::Fetch | ApiKey::UpdateRaftVoter);
+        for Call { call, .. } in self.calls.values().filter(is_timed) {
             *is_reported = true;
             running.raft.handle(now, RaftEvent::Unreachable { call: *call }, &mut self.raft_effects);
         }
