@@ -48,8 +48,8 @@ pub struct Decoded {
     pub type_name: Option<String>,
     /// A sentence for the user.
     pub error: Option<String>,
-    /// The bytes read as a long or a UUID, and no registry has a schema that fits them.
-    pub is_likely_primitive: bool,
+    /// The error is that no registry has a schema that fits the bytes, not that one failed to load.
+    pub fits_no_schema: bool,
 }
 
 /// Decodes the records of one topic during one call.
@@ -80,12 +80,19 @@ impl Encoding {
 }
 
 impl Decoded {
+    /// The bytes read as a long or a UUID, and only look like the wire format.
+    #[must_use]
+    pub fn is_likely_primitive(&self) -> bool {
+        self.fits_no_schema && matches!(self.content, Some((Encoding::Int64 | Encoding::Uuid, _)))
+    }
+
     fn of(content: (Encoding, String)) -> Self {
         Self { content: Some(content), ..Self::default() }
     }
 
     fn of_failure(framing: Framing, error: &SchemaError, guess: Option<(Encoding, String)>) -> Self {
-        Self { framing: Some(framing), content: guess, error: Some(error.to_string()), ..Self::default() }
+        let (fits_no_schema, error) = (matches!(error, SchemaError::Missing(_)), Some(error.to_string()));
+        Self { framing: Some(framing), content: guess, error, fits_no_schema, ..Self::default() }
     }
 
     fn of_internal(result: Result<String, String>) -> Self {
@@ -161,10 +168,7 @@ impl Detector {
         primitive: (Encoding, String),
     ) -> Decoded {
         let (framing, misses) = (Framing { id: id.into(), is_in_header: false }, &self.misses[part as usize]);
-        let both = |error| Decoded {
-            is_likely_primitive: matches!(error, SchemaError::Missing(_)),
-            ..Decoded::of_failure(framing, &error, Some(primitive))
-        };
+        let both = |error| Decoded::of_failure(framing, &error, Some(primitive));
         if self.schemas.is_some() && misses.len() == MISSES_MAX && !misses.contains(&id) {
             let cause = format!("Schema {id} was not looked up, because {MISSES_MAX} other ids did not fit.");
             return both(SchemaError::Missing(cause));

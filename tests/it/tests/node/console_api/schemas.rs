@@ -8,9 +8,10 @@ use protocol::{Offset, Timestamp};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
+use std::time::Duration;
 
 /// Starts a node whose registry responds to these paths, and returns the registry's URL too. A path without a
-/// query matches any, and a number is a status.
+/// query matches any, a number is a status, and `delay_ms` in a body delays it.
 fn with_registry(routes: Vec<(&'static str, Value)>) -> (Node, Api, String) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
@@ -21,6 +22,7 @@ fn with_registry(routes: Vec<(&'static str, Value)>) -> (Node, Api, String) {
             let path = head.split(' ').nth(1).unwrap_or_default();
             let route = routes.iter().find(|(own, _)| *own == path || path.split('?').next() == Some(own));
             let body = route.map_or(json!(404), |(_, body)| body.clone());
+            std::thread::sleep(Duration::from_millis(body["delay_ms"].as_u64().unwrap_or(0)));
             let (status, body) = (body.as_u64().unwrap_or(200), body.to_string());
             let _ = write!(
                 socket,
@@ -234,4 +236,16 @@ fn text_is_not_written_beside_schema_records_while_the_registry_is_down() {
     fill(&node, "t", None, &[b"first", &framed(1, &[14])], &[]);
     let error = produce(&api, "t", &Value::Null, &text("{}"), "offset").unwrap_err();
     assert!(error.contains("have a schema"), "{error}");
+}
+
+#[test]
+fn a_schema_is_used_beside_plain_and_damaged_records_even_if_it_loads_after_the_sample() {
+    let schema = record("Reading", "celsius");
+    let slow = json!({"schema": schema.to_string(), "delay_ms": 4_000});
+    let (node, api, _) = with_registry(vec![("/schemas/ids/1", avro(&schema)), ("/schemas/ids/2", slow)]);
+    fill(&node, "damaged", None, &[b"first", b"second", &framed(1, &[14]), &framed(1, &[0x80])], &[]);
+    fill(&node, "slow", None, &[b"first", &framed(2, &[14])], &[]);
+    let stored = ["damaged", "slow"]
+        .map(|topic| produce(&api, topic, &Value::Null, &text(r#"{"celsius":8}"#), "value/decoded/type"));
+    assert_eq!(stored.map(Result::unwrap), ["Reading"; 2]);
 }

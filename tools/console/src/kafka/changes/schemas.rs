@@ -106,21 +106,17 @@ impl<'a> TopicSchemas<'a> {
         let sampled = Vec::from_iter(self.sample.iter().filter_map(|record| record[part as usize].as_ref()));
         let (mut seen, mut failure) = (Vec::new(), None);
         let is_mostly_plain = 2 * sampled.iter().filter(|it| it.framing.is_none()).count() >= sampled.len();
-        for decoded in &sampled {
+        // Among records without a schema id, one that no schema fits only looks like the wire format.
+        let is_stray = |it: &Decoded| it.is_likely_primitive() || (is_mostly_plain && it.fits_no_schema);
+        for decoded in sampled.iter().filter(|it| !is_stray(it)) {
             let Some(framing) = decoded.framing.filter(|it| !seen.contains(&it.id)) else { continue };
             if seen.len() == CANDIDATES_MAX {
                 break;
             }
             seen.push(framing.id);
-            // Among records without a schema id, one that does not decode only looks like the wire format.
-            let may_be_plain = matches!(decoded.content, Some((Encoding::Int64 | Encoding::Uuid, _)))
-                || (is_mostly_plain && decoded.error.is_some());
             let is_implausible = matches!(framing.id, SchemaId::Number(PLAUSIBLE_ID_MAX..));
             match look_up(&mut self.lookups, framing.id, &subject) {
-                // The schema exists, and the bytes do not decode with it.
-                Ok(_) if may_be_plain => {}
                 Ok(schema) => found.usable.push((framing, schema)),
-                Err(SchemaError::Missing(_)) if may_be_plain => {}
                 Err(_) if is_implausible => {}
                 Err(error) => _ = failure.get_or_insert(error),
             }

@@ -138,7 +138,7 @@ impl Lazy<'_> {
     fn into_error(self) -> Option<String> {
         // JSON is complete without its schema, and so is a long.
         let is_incomplete =
-            |it: &Decoded| !it.is_likely_primitive && !matches!(it.content, Some((Encoding::Json, _)));
+            |it: &Decoded| !it.is_likely_primitive() && !matches!(it.content, Some((Encoding::Json, _)));
         self.decoded.into_iter().flatten().filter(is_incomplete).find_map(|decoded| decoded.error)
     }
 }
