@@ -84,6 +84,11 @@ fn a_rejected_streams_reset_deletes_no_internal_topic() {
         assert!(printed.contains(error), "{words}: {printed}");
         assert_eq!(count(), 4, "{words}");
     }
+    // The second deletion exceeds this quota, and is retried.
+    node.tool("topics --alter --topic stopped-counts-.* --partitions 12");
+    node.tool(
+        "configs --alter --entity-type clients --entity-default --add-config controller_mutation_rate=1",
+    );
     node.tool(&format!("{reset} --group stopped --input-topic words --delete-all-internal-topics"));
     it::cluster::eventually("an accepted reset deletes them", || (count() == 2).then_some(()));
 }

@@ -295,10 +295,12 @@ fn reset_offsets(
     options.warn_of_repeats(&reset::SCENARIOS);
     let from_file = reset::read(options, &ids)?;
     let (mut plans, mut reset_ids, mut rejected) = (Vec::new(), Vec::new(), Vec::new());
-    let mut described = describe_groups(cluster, &ids, false);
+    // A group may start meanwhile, and no commit fails if it has no offsets yet. So it is described late if
+    // topics are to be deleted.
+    let deletes_topics = options.has("delete-all-internal-topics") || options.has("delete-internal-topic");
+    let mut described = describe_groups(cluster, if deletes_topics { &[] } else { &ids[..] }, false);
     for id in ids {
-        // The group may have started meanwhile, and no commit fails if it has no offsets yet.
-        if options.has("delete-all-internal-topics") {
+        if deletes_topics {
             described.extend(describe_groups(cluster, &[&id], false));
         }
         let group = match described[&id].clone() {
@@ -378,7 +380,9 @@ fn delete_internal_topics(
     topics: &[String],
     streams: &mut Streams<'_>,
 ) -> Result<(), EarlyExit> {
-    let Err(exception) = cluster.delete_topics(topics) else { return Ok(()) };
+    let Some(exception) = cluster.delete_each_topic(topics).into_values().find_map(Result::err) else {
+        return Ok(());
+    };
     let why = match exception.is("UnknownTopicOrPartition") {
         true => "because the topics do not exist.".to_owned(),
         false => format!("due to {exception}"),
