@@ -146,21 +146,31 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
         others.retain(|it| nodes.iter().all(|node| node.folder != *it));
         stop::terminate(&others);
     }
+    is_healthy &= stop_nodes(&mut nodes, || is_at(&lock, &dir));
+    if !is_at(&lock, &dir) {
+        output::print_error(&format!("corelog: {} is gone, so its nodes were killed", spec.dir));
+    }
+    Ok(u8::from(!is_healthy))
+}
+
+/// Returns whether all nodes have stopped cleanly. Without their folder they are killed: a clean shutdown
+/// would write into the cluster that has the path by now.
+fn stop_nodes(nodes: &mut [Node], has_folder: impl Fn() -> bool) -> bool {
+    let mut is_clean = true;
     // Brokers stop first, because controlled shutdown needs a controller.
     for together in nodes.chunk_by_mut(|a, b| a.is_controller == b.is_controller).rev() {
-        for node in together.iter().filter(|_| is_at(&lock, &dir)) {
+        for node in together.iter().filter(|_| has_folder()) {
             let _ = os::terminate(node.process.id() as i32);
         }
-        while is_at(&lock, &dir) && together.iter_mut().any(|it| matches!(it.process.try_wait(), Ok(None))) {
+        while has_folder() && together.iter_mut().any(|it| matches!(it.process.try_wait(), Ok(None))) {
             std::thread::sleep(EXIT_POLL_INTERVAL);
         }
         for node in together {
-            // Without its folder, a clean shutdown would write into the cluster that has the path by now.
             let _ = node.process.kill();
-            is_healthy &= node.process.wait().is_ok_and(|status| status.success());
+            is_clean &= node.process.wait().is_ok_and(|status| status.success());
         }
     }
-    Ok(u8::from(!is_healthy))
+    is_clean
 }
 
 /// Adds or deletes nodes of a cluster that another process runs.
