@@ -18,10 +18,11 @@ NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs
 # These have only long parts, which run when they are named or with --full.
 LONG_ONLY="strimzi prometheus jmx quotas suites kafka-tests appliance bench memory machines year soak migrate system services"
 SYSTEM_PARTS=$(awk '/^[a-z]/ && $1 != "skip" && $1 != "xfail" && !seen[$1]++ { print "system:" $1 }' tests/system/methods.txt)
-# These judge rates or pauses, so they run last and alone. So do the takeovers: a Kafka node that stops while it is
-# short of CPU fences producers, also in a cluster without Corelog (`compat cluster roll-kafka`).
+# These judge rates or pauses, so they run last and alone. So do the takeovers and the mixed resizes: a Kafka
+# coordinator that is replaced while it is short of CPU fences producers, also in a cluster without Corelog (`compat cluster roll-kafka`).
 NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off cluster:duplicates cluster:routine cluster:slow-requests
-  cluster:takeover cluster:takeover-4.0 cluster:takeover-3.9 cluster:takeover-secured it:saturation it:slow-requests it:uptime $SYSTEM_PARTS"
+  cluster:takeover cluster:takeover-4.0 cluster:takeover-3.9 cluster:takeover-secured cluster:resize-kafka cluster:resize-mixed
+  it:saturation it:slow-requests it:uptime $SYSTEM_PARTS"
 # The long parts that a release must pass, as patterns: about six hours. The simulator, crashes, upgrades and takeovers
 # are here whole, and Kafka's suites as a sample. The others repeat these, or test what seldom changes.
 RELEASE_PASS="sim:* cluster:* exchange:* migrate:* soak:* appliance:* bench:* quotas:* packages:debian
