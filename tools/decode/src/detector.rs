@@ -48,8 +48,8 @@ pub struct Decoded {
     pub type_name: Option<String>,
     /// A sentence for the user.
     pub error: Option<String>,
-    /// The error is that no registry has a schema that fits the bytes, not that one failed to load.
-    pub fits_no_schema: bool,
+    /// The cause of `error`, if the bytes name a schema.
+    pub schema_error: Option<SchemaError>,
 }
 
 /// Decodes the records of one topic during one call.
@@ -80,10 +80,16 @@ impl Encoding {
 }
 
 impl Decoded {
+    /// No registry has a schema that fits the bytes. A schema that failed to load might fit.
+    #[must_use]
+    pub fn fits_no_schema(&self) -> bool {
+        matches!(self.schema_error, Some(SchemaError::Missing(_)))
+    }
+
     /// The bytes read as a long or a UUID, and only look like the wire format.
     #[must_use]
     pub fn is_likely_primitive(&self) -> bool {
-        self.fits_no_schema && matches!(self.content, Some((Encoding::Int64 | Encoding::Uuid, _)))
+        self.fits_no_schema() && matches!(self.content, Some((Encoding::Int64 | Encoding::Uuid, _)))
     }
 
     fn of(content: (Encoding, String)) -> Self {
@@ -91,8 +97,8 @@ impl Decoded {
     }
 
     fn of_failure(framing: Framing, error: &SchemaError, guess: Option<(Encoding, String)>) -> Self {
-        let (fits_no_schema, error) = (matches!(error, SchemaError::Missing(_)), Some(error.to_string()));
-        Self { framing: Some(framing), content: guess, error, fits_no_schema, ..Self::default() }
+        let (error, schema_error) = (Some(error.to_string()), Some(error.clone()));
+        Self { framing: Some(framing), content: guess, error, schema_error, ..Self::default() }
     }
 
     fn of_internal(result: Result<String, String>) -> Self {

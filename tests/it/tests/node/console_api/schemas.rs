@@ -239,13 +239,15 @@ fn text_is_not_written_beside_schema_records_while_the_registry_is_down() {
 }
 
 #[test]
-fn a_schema_is_used_beside_plain_and_damaged_records_even_if_it_loads_after_the_sample() {
+fn a_schema_is_used_beside_plain_and_damaged_records_once_it_has_loaded() {
     let schema = record("Reading", "celsius");
     let slow = json!({"schema": schema.to_string(), "delay_ms": 4_000});
     let (node, api, _) = with_registry(vec![("/schemas/ids/1", avro(&schema)), ("/schemas/ids/2", slow)]);
     fill(&node, "damaged", None, &[b"first", b"second", &framed(1, &[14]), &framed(1, &[0x80])], &[]);
     fill(&node, "slow", None, &[b"first", &framed(2, &[14])], &[]);
-    let stored = ["damaged", "slow"]
-        .map(|topic| produce(&api, topic, &Value::Null, &text(r#"{"celsius":8}"#), "value/decoded/type"));
-    assert_eq!(stored.map(Result::unwrap), ["Reading"; 2]);
+    let write = |topic| produce(&api, topic, &Value::Null, &text(r#"{"celsius":8}"#), "value/decoded/type");
+    assert_eq!(write("damaged").unwrap(), "Reading");
+    let error = write("slow").unwrap_err();
+    assert!(error.contains("did not return schema 2 in time"), "{error}");
+    assert_eq!(write("slow").unwrap(), "Reading");
 }

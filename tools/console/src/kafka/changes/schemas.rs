@@ -107,7 +107,7 @@ impl<'a> TopicSchemas<'a> {
         let (mut seen, mut failure) = (Vec::new(), None);
         let is_mostly_plain = 2 * sampled.iter().filter(|it| it.framing.is_none()).count() >= sampled.len();
         // Among records without a schema id, one that no schema fits only looks like the wire format.
-        let is_stray = |it: &Decoded| it.is_likely_primitive() || (is_mostly_plain && it.fits_no_schema);
+        let is_stray = |it: &Decoded| it.is_likely_primitive() || (is_mostly_plain && it.fits_no_schema());
         for decoded in sampled.iter().filter(|it| !is_stray(it)) {
             let Some(framing) = decoded.framing.filter(|it| !seen.contains(&it.id)) else { continue };
             if seen.len() == CANDIDATES_MAX {
@@ -115,7 +115,9 @@ impl<'a> TopicSchemas<'a> {
             }
             seen.push(framing.id);
             let is_implausible = matches!(framing.id, SchemaId::Number(PLAUSIBLE_ID_MAX..));
-            match look_up(&mut self.lookups, framing.id, &subject) {
+            // A schema that has loaded only since the sample was not tried on the bytes.
+            let unloaded = decoded.schema_error.clone().filter(|_| !decoded.fits_no_schema());
+            match unloaded.map_or_else(|| look_up(&mut self.lookups, framing.id, &subject), Err) {
                 Ok(schema) => found.usable.push((framing, schema)),
                 Err(_) if is_implausible => {}
                 Err(error) => _ = failure.get_or_insert(error),
