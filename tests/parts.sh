@@ -19,10 +19,11 @@ NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs
 LONG_ONLY="strimzi prometheus jmx quotas suites kafka-tests appliance bench memory machines year soak migrate system services"
 SYSTEM_PARTS=$(awk '/^[a-z]/ && $1 != "skip" && $1 != "xfail" && !seen[$1]++ { print "system:" $1 }' tests/system/methods.txt)
 # These judge rates or pauses, so they run last and alone. So do the takeovers and the mixed resizes: a Kafka
-# coordinator that is replaced while it is short of CPU fences producers, also in a cluster without Corelog (`compat cluster roll-kafka`).
+# coordinator that is replaced while it is short of CPU fences producers, also in a cluster without Corelog
+# (`compat cluster roll-kafka`).
 NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off cluster:duplicates cluster:routine cluster:slow-requests
   cluster:takeover cluster:takeover-4.0 cluster:takeover-3.9 cluster:takeover-secured cluster:resize-kafka cluster:resize-mixed
-  it:saturation it:slow-requests it:uptime $SYSTEM_PARTS"
+  migrate:3.6 migrate:3.9 migrate:4.4 it:saturation it:slow-requests it:uptime $SYSTEM_PARTS"
 # The long parts that a release must pass, as patterns: about six hours. The simulator, crashes, upgrades and takeovers
 # are here whole, and Kafka's suites as a sample. The others repeat these, or test what seldom changes.
 RELEASE_PASS="sim:* cluster:* exchange:* migrate:* soak:* appliance:* bench:* quotas:* packages:debian
@@ -309,7 +310,10 @@ long_part() {
     sim | packages | memory) ;;
     fuzz) need c++;;
     it | year | container | browser) build || return;;
-    appliance) need qemu-system-x86_64 apt-get cpio depmod mcopy mkfs.fat sfdisk xz zstd; build || return;;
+    appliance)
+      need qemu-system-x86_64 apt-get cpio depmod mcopy mkfs.fat sfdisk xz zstd
+      [ -e /usr/share/OVMF/OVMF_CODE_4M.fd ] || skip needs ovmf
+      build || return;;
     machines)
       [ "$(uname -m)" = x86_64 ] || skip needs an x86-64 host
       need python3 kcat; build_broker || return;;
