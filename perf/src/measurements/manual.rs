@@ -71,7 +71,7 @@ const P50: (&str, &str) = ("p50_ms", " ms");
 const P99: (&str, &str) = ("p99_ms", " ms");
 
 /// The lines of both pages.
-const UNDER_LOAD: [Line; 4] = [
+const UNDER_LOAD: [Line; 6] = [
     line(
         "CPU of three brokers, while Java clients write and read 2,000 records a second on 100 partitions",
         "CPU",
@@ -91,8 +91,15 @@ const UNDER_LOAD: [Line; 4] = [
         P50,
     ),
     line("p99 latency of those writes", "write latency", Report(NETWORK, ONE_MS.name), P99),
+    line(
+        "One consumer catches up from a simulated volume of 300 MB/s and 2 ms, with a read-ahead of 128 KiB",
+        "the volume",
+        Report("lagging", lagging::ROWS[0].0),
+        READ,
+    ),
+    line("The same with a read-ahead of 8 MiB", "the volume", Report("lagging", lagging::ROWS[1].0), READ),
 ];
-const README_ONLY: [Line; 3] = [
+const README_ONLY: [Line; 4] = [
     line("Memory of an empty broker", "memory", Report("side-by-side", "start"), ("resident_mib", " MiB")),
     line(
         "Time to start an empty broker on one CPU",
@@ -101,13 +108,19 @@ const README_ONLY: [Line; 3] = [
         ("first_response_ms", " ms"),
     ),
     line(
+        "Time for a test to delete a topic on one broker, create it again, and write and read a record",
+        "the test",
+        Report("reset", "one node"),
+        P50,
+    ),
+    line(
         "Time until writes resume after a broker's process crashes, in an idle cluster whose client retries every 5 ms",
         "the crash",
         Report("failover", "kill -9 of a broker"),
         ("ms", " ms"),
     ),
 ];
-const MANUAL_ONLY: [Line; 10] = [
+const MANUAL_ONLY: [Line; 8] = [
     line(
         "Median write latency with a round trip of 10 ms",
         "write latency",
@@ -131,13 +144,6 @@ const MANUAL_ONLY: [Line; 10] = [
         P99,
     ),
     line("Four consumers catch up from a local disk", "the local disk", Headline(Row::Cold), READ),
-    line(
-        "One consumer catches up from a simulated volume of 300 MB/s and 2 ms, with a read-ahead of 128 KiB",
-        "the volume",
-        Report("lagging", lagging::ROWS[0].0),
-        READ,
-    ),
-    line("The same with a read-ahead of 8 MiB", "the volume", Report("lagging", lagging::ROWS[1].0), READ),
 ];
 
 /// Replaces the figures in the pages of a repository.
