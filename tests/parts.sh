@@ -312,7 +312,7 @@ long_part() {
     it | year | container | browser) build || return;;
     appliance)
       need qemu-system-x86_64 apt-get cpio depmod mcopy mkfs.fat sfdisk xz zstd
-      [ -e /usr/share/OVMF/OVMF_CODE_4M.fd ] || skip needs ovmf
+      [ -e /usr/share/OVMF/OVMF_CODE_4M.fd ] || need ovmf
       build || return;;
     machines)
       [ "$(uname -m)" = x86_64 ] || skip needs an x86-64 host
@@ -443,7 +443,7 @@ long_part() {
     memory:remote-index) REMOTE_SEGMENTS=1000000 cargo_test -p storage -p corelog --test remote_memory -- --nocapture;;
     machines:aarch64)
       need aarch64-linux-gnu-gcc qemu-aarch64 ip
-      [ -e /usr/aarch64-linux-gnu/include/stdio.h ] || skip needs libc6-dev-arm64-cross
+      [ -e /usr/aarch64-linux-gnu/include/stdio.h ] || need libc6-dev-arm64-cross
       [ -d "$(rustc --print target-libdir --target aarch64-unknown-linux-gnu)" ] || command -v micromamba > /dev/null ||
         skip "needs 'rustup target add aarch64-unknown-linux-gnu', or micromamba"
       unshare --user --map-root-user --mount mount -t binfmt_misc none /proc/sys/fs/binfmt_misc 2> /dev/null ||
