@@ -19,8 +19,8 @@ def write(opt: Path, checkout: Path, test: Test, binary: Path | None, overrides:
     """Without a binary, Kafka is the version under test. nodes.py mounts the jars and the binary."""
     shutil.copytree(HERE / "node-bin", opt / "node-bin", symlinks=True)
     (opt / "jars").mkdir()
-    if "client-logs" in test.flags:
-        (opt / "client-logs").touch()
+    for flag in test.flags & {"client-logs", "slow-jps"}:
+        (opt / flag).touch()
     for release in test.old_releases():
         write_launchers(opt / f"kafka-{release}/bin", checkout, release, "kafka-*.sh")
     dev = opt / "kafka-dev"

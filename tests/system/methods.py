@@ -8,7 +8,7 @@ from pathlib import Path
 
 from releases import CACHE, HERE, PYTHON
 
-FLAGS = {"client-logs", "java-tools", "netem", "slow-start"}
+FLAGS = {"client-logs", "java-tools", "netem", "slow-jps", "slow-start"}
 DRIVER = [str(PYTHON), "-X", f"pycache_prefix={CACHE / 'pycache'}", "-W", "ignore", str(HERE / "driver.py")]
 
 
