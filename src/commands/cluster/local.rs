@@ -11,7 +11,7 @@ use super::secure::{self, CLIENT_FILE, Secrets};
 use super::stop;
 use crate::admin::console_view::{PEERS, SECRET};
 use crate::format::{FormatArgs, Plan};
-use crate::node::{daemon, signal};
+use crate::node::{STOP_TIMEOUT, daemon, signal};
 use crate::settings::{self, Settings};
 use crate::{admin, os, output};
 use client::{Connection, Security};
@@ -140,13 +140,9 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
             daemon::report_error(&format!("the cluster does not serve after 60 s; see {}/*/{LOG}", spec.dir));
         }
     }
-    if dir.join(STOP_REQUEST).exists() && is_at(&lock, &dir) {
-        // Nodes that were restarted by hand need the controllers too.
-        let mut others = existing_folders(&dir);
-        others.retain(|it| nodes.iter().all(|node| node.folder != *it));
-        stop::terminate(&others);
-    }
-    is_healthy &= stop_nodes(&mut nodes, || is_at(&lock, &dir));
+    let mut restarted = if dir.join(STOP_REQUEST).exists() { existing_folders(&dir) } else { Vec::new() };
+    restarted.retain(|it| nodes.iter().all(|node| node.folder != *it));
+    is_healthy &= stop_nodes(&mut nodes, &restarted, || is_at(&lock, &dir));
     if !is_at(&lock, &dir) {
         output::print_error(&format!("corelog: {} is gone, so its nodes were killed", spec.dir));
     }
@@ -154,13 +150,18 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
 }
 
 /// Returns whether all nodes have stopped cleanly. Without their folder they are killed: a clean shutdown
-/// would write into the cluster that has the path by now.
-fn stop_nodes(nodes: &mut [Node], has_folder: impl Fn() -> bool) -> bool {
-    let mut is_clean = true;
+/// would write into the cluster that has the path by now. `restarted` has the folders of the nodes that may
+/// have been restarted by hand.
+fn stop_nodes(nodes: &mut [Node], restarted: &[PathBuf], has_folder: impl Fn() -> bool) -> bool {
+    let (mut is_clean, deadline) = (true, Instant::now() + STOP_TIMEOUT);
     // Brokers stop first, because controlled shutdown needs a controller.
-    for together in nodes.chunk_by_mut(|a, b| a.is_controller == b.is_controller).rev() {
+    for is_controller in [false, true] {
+        let mut together = Vec::from_iter(nodes.iter_mut().filter(|it| it.is_controller == is_controller));
         for node in together.iter().filter(|_| has_folder()) {
             let _ = os::terminate(node.process.id() as i32);
+        }
+        while has_folder() && stop::terminate(restarted, is_controller) > 0 && Instant::now() < deadline {
+            std::thread::sleep(POLL_INTERVAL);
         }
         while has_folder() && together.iter_mut().any(|it| matches!(it.process.try_wait(), Ok(None))) {
             std::thread::sleep(EXIT_POLL_INTERVAL);

@@ -2,7 +2,7 @@
 //!
 //! It finds them by their locks, which end with a process, so there is no pid file that could be stale.
 
-use super::local::{POLL_INTERVAL, STOP_REQUEST, existing_folders, is_running};
+use super::local::{POLL_INTERVAL, STOP_REQUEST, existing_folders, is_running, load};
 use crate::format::log_dirs::LogDirs;
 use crate::node::STOP_TIMEOUT;
 use crate::os;
@@ -22,7 +22,7 @@ pub fn run(dir: &Path) -> Result<(), String> {
         } else {
             let _ = std::fs::remove_file(&request);
             // These nodes were restarted by hand.
-            if terminate(&folders) == 0 {
+            if terminate(&folders, false) == 0 && terminate(&folders, true) == 0 {
                 return Ok(());
             }
         }
@@ -31,9 +31,11 @@ pub fn run(dir: &Path) -> Result<(), String> {
     Err(format!("the cluster in {} is still running; see its nodes' server.log", dir.display()))
 }
 
-/// Asks the nodes in these folders to stop. Returns how many of them are running.
-pub(super) fn terminate(folders: &[PathBuf]) -> usize {
-    let pids = Vec::from_iter(folders.iter().filter_map(|it| LogDirs::holder(&it.join("data"))));
+/// Asks the controllers in these folders to stop, or the other nodes. Returns how many of them are running.
+pub(super) fn terminate(folders: &[PathBuf], is_controller: bool) -> usize {
+    let has_role = |it: &Path| load(it, &[]).is_ok_and(|it| it.config.node.is_controller) == is_controller;
+    let pid = |folder: &PathBuf| LogDirs::holder(&folder.join("data")).filter(|_| has_role(folder));
+    let pids = Vec::from_iter(folders.iter().filter_map(pid));
     for pid in pids.iter().filter(|pid| **pid > 0) {
         let _ = os::terminate(*pid);
     }

@@ -36,6 +36,20 @@ impl Job {
         wait_until("no process is left", || self.pids("/c").is_empty());
     }
 
+    /// Stops the cluster while this broker, which was restarted by hand, is slow to take the signal.
+    fn stop_with_slow_broker(&self, id: i32) {
+        let broker = &self.pids(&format!("/c/node-{id}"))[0];
+        assert!(it::process::signal(broker, "STOP"));
+        std::thread::scope(|scope| {
+            scope.spawn(|| self.stop());
+            std::thread::sleep(std::time::Duration::from_secs(1));
+            assert!(it::process::signal(broker, "CONT"));
+        });
+        let logs = std::fs::read_dir(self.0.path()).unwrap().flatten();
+        let log = String::from_iter(logs.flat_map(|it| std::fs::read_to_string(it.path())));
+        assert!(log.contains("msg=stopped") && !log.contains("timed out"), "{log}");
+    }
+
     /// The processes with an argument that starts with this path in the folder.
     fn pids(&self, path: &str) -> Vec<String> {
         let path = format!("\0{}{path}", self.0.path().display());
@@ -116,10 +130,20 @@ fn a_node_that_was_restarted_by_hand_stops_while_it_has_a_controller() {
     wait_until("the node is fenced", || brokers_count(servers[0]) == 2);
     job.restart(3);
     wait_until("the node is back", || brokers_count(servers[0]) == 3);
+    job.stop_with_slow_broker(3);
+}
+
+#[test]
+fn a_controller_that_was_restarted_by_hand_stops_after_the_brokers() {
+    let job = Job::new();
+    let servers = job.start("-n 1");
+    job.start("-n 2");
     job.stop();
-    let logs = std::fs::read_dir(job.0.path()).unwrap().flatten();
-    let log = String::from_iter(logs.flat_map(|it| std::fs::read_to_string(it.path())));
-    assert!(log.contains("msg=stopped") && !log.contains("timed out"), "{log}");
+    job.restart(1);
+    job.restart(2);
+    wait_until("the controller serves", || connect(servers[0]).is_some());
+    wait_until("both nodes are back", || brokers_count(servers[0]) == 2);
+    job.stop_with_slow_broker(2);
 }
 
 #[test]
