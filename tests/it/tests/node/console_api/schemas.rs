@@ -251,3 +251,24 @@ fn a_schema_is_used_beside_plain_and_damaged_records_once_it_has_loaded() {
     assert!(error.contains("did not return schema 2 in time"), "{error}");
     assert_eq!(write("slow").unwrap(), "Reading");
 }
+
+#[test]
+fn a_schema_that_was_slow_to_load_keeps_its_id_in_the_header() {
+    let slow = json!({"schema": record("Reading", "celsius").to_string(), "delay_ms": 4_000});
+    let latest = ("/subjects/t-value/versions/latest", json!({"id": 2}));
+    let (node, api, _) = with_registry(vec![("/schemas/ids/2", slow), latest]);
+    fill(&node, "t", None, &[&[14]], &[Header { key: b"__value_schema_id", value: Some(&framed(2, &[])) }]);
+    let value = json!({"encoding": "utf8", "schema": "2", "data": r#"{"celsius":32}"#});
+    let write = || produce(&api, "t", &Value::Null, &value, "value/decoded/json value/data");
+    // The first call may give up on the registry.
+    assert_eq!(write().or_else(|_| write()).unwrap(), r#"{"celsius":32} @"#);
+}
+
+#[test]
+fn tombstones_do_not_show_that_values_have_no_schema() {
+    let (node, api, _) = with_registry(vec![("/subjects/t-value/versions/latest", json!(503))]);
+    create(&node, "t", 1);
+    produce(&api, "t", &text("k"), &Value::Null, "offset").unwrap();
+    let listed = api.get("records/schemas", &[("topic", "t")]).unwrap();
+    assert!(fields(&listed, "value/warning").contains("may have a schema"), "{listed}");
+}

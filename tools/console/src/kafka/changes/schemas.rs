@@ -128,8 +128,11 @@ impl<'a> TopicSchemas<'a> {
         found.obstacle = failure.map(|error| failed(&format!("The topic's {name}s have a schema."), &error));
         match self.lookups.as_mut().map_or(Ok(None), |lookups| lookups.latest(&subject)) {
             Ok(Some(id)) if found.usable.iter().all(|(it, _)| it.id != id.into()) => {
+                let sampled_framing =
+                    sampled.iter().filter_map(|it| it.framing).find(|it| it.id == id.into());
+                let framing = sampled_framing.unwrap_or(Framing { id: id.into(), is_in_header: false });
                 match look_up(&mut self.lookups, id.into(), &subject) {
-                    Ok(schema) => found.usable.push((Framing { id: id.into(), is_in_header: false }, schema)),
+                    Ok(schema) => found.usable.push((framing, schema)),
                     Err(_) if is_in_use => {}
                     Err(error) => {
                         found.obstacle = Some(failed(&format!("The topic's {name}s have a schema."), &error))
@@ -142,7 +145,7 @@ impl<'a> TopicSchemas<'a> {
                     found.obstacle.get_or_insert(Failure::conflict(conflict));
                 }
             }
-            Err(error) if self.sample.is_empty() => {
+            Err(error) if sampled.is_empty() => {
                 found.warning = Some(format!(
                     "The topic's {name}s may have a schema, but text is written as it is. {error}"
                 ));
