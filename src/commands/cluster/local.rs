@@ -11,7 +11,7 @@ use super::secure::{self, CLIENT_FILE, Secrets};
 use super::stop;
 use crate::admin::console_view::{PEERS, SECRET};
 use crate::format::{FormatArgs, Plan};
-use crate::node::{STOP_TIMEOUT, daemon, signal};
+use crate::node::{daemon, signal};
 use crate::settings::{self, Settings};
 use crate::{admin, os, output};
 use client::{Connection, Security};
@@ -153,7 +153,7 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
 /// would write into the cluster that has the path by now. `restarted` has the folders of the nodes that may
 /// have been restarted by hand.
 fn stop_nodes(nodes: &mut [Node], restarted: &[PathBuf], has_folder: impl Fn() -> bool) -> bool {
-    let (mut is_clean, deadline) = (true, Instant::now() + STOP_TIMEOUT);
+    let (mut is_clean, deadline) = (true, Instant::now() + stop::BROKERS_TIMEOUT);
     // Brokers stop first, because controlled shutdown needs a controller.
     for is_controller in [false, true] {
         let mut together = Vec::from_iter(nodes.iter_mut().filter(|it| it.is_controller == is_controller));

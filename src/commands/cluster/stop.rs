@@ -7,7 +7,10 @@ use crate::format::log_dirs::LogDirs;
 use crate::node::STOP_TIMEOUT;
 use crate::os;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::time::{Duration, Instant};
+
+/// How long the controllers wait for brokers that were restarted by hand, which may be frozen.
+pub(super) const BROKERS_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Succeeds also if the cluster has stopped already.
 pub fn run(dir: &Path) -> Result<(), String> {
@@ -15,14 +18,16 @@ pub fn run(dir: &Path) -> Result<(), String> {
     if folders.is_empty() {
         return Err(format!("{} holds no cluster. Check --dir", dir.display()));
     }
-    let deadline = Instant::now() + STOP_TIMEOUT;
-    while Instant::now() < deadline {
+    let since = Instant::now();
+    while since.elapsed() < STOP_TIMEOUT {
         if is_running(dir) {
             std::fs::write(&request, "").map_err(|error| format!("{}: {error}", request.display()))?;
         } else {
             let _ = std::fs::remove_file(&request);
             // These nodes were restarted by hand.
-            if terminate(&folders, false) == 0 && terminate(&folders, true) == 0 {
+            let brokers_count = terminate(&folders, false);
+            let is_waiting = brokers_count > 0 && since.elapsed() < BROKERS_TIMEOUT;
+            if !is_waiting && brokers_count + terminate(&folders, true) == 0 {
                 return Ok(());
             }
         }
