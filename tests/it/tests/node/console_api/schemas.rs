@@ -265,6 +265,18 @@ fn a_schema_that_was_slow_to_load_keeps_its_id_in_the_header() {
 }
 
 #[test]
+fn a_newer_version_has_its_id_in_the_header_too() {
+    let (node, api, _) = with_registry(vec![
+        ("/schemas/ids/1", avro(&record("Reading", "fahrenheit"))),
+        ("/schemas/ids/2", avro(&record("Reading", "celsius"))),
+        ("/subjects/t-value/versions/latest", json!({"id": 2})),
+    ]);
+    fill(&node, "t", None, &[&[14]], &[Header { key: b"__value_schema_id", value: Some(&framed(1, &[])) }]);
+    let names = "value/decoded/schemaId value/data";
+    assert_eq!(produce(&api, "t", &Value::Null, &text(r#"{"celsius":32}"#), names).unwrap(), "2 @");
+}
+
+#[test]
 fn tombstones_do_not_show_that_values_have_no_schema() {
     let (node, api, _) = with_registry(vec![("/subjects/t-value/versions/latest", json!(503))]);
     create(&node, "t", 1);

@@ -128,9 +128,9 @@ impl<'a> TopicSchemas<'a> {
         found.obstacle = failure.map(|error| failed(&format!("The topic's {name}s have a schema."), &error));
         match self.lookups.as_mut().map_or(Ok(None), |lookups| lookups.latest(&subject)) {
             Ok(Some(id)) if found.usable.iter().all(|(it, _)| it.id != id.into()) => {
-                let sampled_framing =
-                    sampled.iter().filter_map(|it| it.framing).find(|it| it.id == id.into());
-                let framing = sampled_framing.unwrap_or(Framing { id: id.into(), is_in_header: false });
+                let newest = sampled.iter().filter(|it| !is_stray(it)).find_map(|it| it.framing);
+                let framing =
+                    Framing { id: id.into(), is_in_header: newest.is_some_and(|it| it.is_in_header) };
                 match look_up(&mut self.lookups, id.into(), &subject) {
                     Ok(schema) => found.usable.push((framing, schema)),
                     Err(_) if is_in_use => {}

@@ -30,7 +30,7 @@ export function Produce({ topic, partitionCount, onClose }) {
     showProduced(topic, produced);
   };
   const texts = [values.valueAs === "utf8" ? schemas?.value : undefined, values.keyAs === "utf8" && values.key ? schemas?.key : undefined];
-  const warning = texts.map((part) => part?.obstacle ?? part?.warning).find(Boolean);
+  const warning = texts.find((part) => part?.obstacle)?.obstacle ?? texts.find((part) => part?.warning)?.warning;
   const body = [
     div(
       { class: "row" },
