@@ -27,7 +27,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
-      - run: rustup toolchain install 1.95.0 --profile minimal --component rustfmt && rustup default 1.95.0
+      - run: rustup toolchain install 1.100.1 --profile minimal --component rustfmt && rustup default 1.100.1
       - uses: Swatinem/rust-cache@v2
       - run: cargo fetch --locked
       # This tier fetches no tool, and with CI=true a test that lacks one would fail instead of being skipped.

@@ -342,7 +342,7 @@ fn task_limit_warning(notify: Notify) -> Arc<dyn Fn() + Send + Sync> {
     Arc::new(move || {
         let now = clock::mono();
         let next = |until| (until <= now.0).then_some(now.after_ms(60_000).0);
-        if quiet_until.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok() {
+        if quiet_until.try_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok() {
             let message = "the task limit (TasksMax, pids.max, ulimit -u) is reached; using reserve threads for disk I/O";
             notify(CoreId(0), LogLine::new(Level::Warn, message, Vec::new()).into());
         }

@@ -145,7 +145,7 @@ fn damaged_uuid(file: &File, size_bytes: u64) -> io::Result<Option<String>> {
         let start = (near / MIB).saturating_sub(2) * MIB;
         let window = &mut buffer[..size_bytes.saturating_sub(start).min(4 * MIB) as usize];
         file.read_exact_at(window, start)?;
-        if let Some(sector) = window.chunks_exact(512).find(|sector| is_ours(sector)) {
+        if let Some(sector) = window.as_chunks::<512>().0.iter().find(|sector| is_ours(*sector)) {
             return Ok(Some(fleet::hex(&sector[32..48])));
         }
     }

@@ -172,7 +172,7 @@ pub(crate) fn with_usage(
         ("machine_percent", 100.0 * (cpu.busy + cpu.steal) / cpu.total),
         ("foreign_percent", 100.0 * (cpu.foreign_share() + cpu.steal_share())),
     ]);
-    figures.extend(Some(("compiler_percent", compiler.percent())).filter(|_| compiler.has_threads()));
+    figures.extend(compiler.has_threads().then(|| ("compiler_percent", compiler.percent())));
     Ok(figures)
 }
 

@@ -145,13 +145,12 @@ const PRIMES: [u32; 5] = [2_654_435_761, 2_246_822_519, 3_266_489_917, 668_265_2
 
 /// The 32-bit xxHash with seed 0.
 fn xxh32(bytes: &[u8]) -> u32 {
-    let word = |bytes: &[u8]| u32::from_le_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]);
-    let mut stripes = bytes.chunks_exact(16);
+    let (stripes, rest) = bytes.as_chunks::<16>();
     let mut hash = if bytes.len() >= 16 {
         let mut lanes = [PRIMES[0].wrapping_add(PRIMES[1]), PRIMES[1], 0, 0u32.wrapping_sub(PRIMES[0])];
-        for stripe in &mut stripes {
-            for (lane, bytes) in lanes.iter_mut().zip(stripe.chunks_exact(4)) {
-                let sum = lane.wrapping_add(word(bytes).wrapping_mul(PRIMES[1]));
+        for stripe in stripes {
+            for (lane, &word) in lanes.iter_mut().zip(stripe.as_chunks().0) {
+                let sum = lane.wrapping_add(u32::from_le_bytes(word).wrapping_mul(PRIMES[1]));
                 *lane = sum.rotate_left(13).wrapping_mul(PRIMES[0]);
             }
         }
@@ -161,11 +160,14 @@ fn xxh32(bytes: &[u8]) -> u32 {
         PRIMES[4]
     };
     hash = hash.wrapping_add(bytes.len() as u32);
-    let mut words = stripes.remainder().chunks_exact(4);
-    for bytes in &mut words {
-        hash = hash.wrapping_add(word(bytes).wrapping_mul(PRIMES[2])).rotate_left(17).wrapping_mul(PRIMES[3]);
+    let (words, rest) = rest.as_chunks();
+    for &word in words {
+        hash = hash
+            .wrapping_add(u32::from_le_bytes(word).wrapping_mul(PRIMES[2]))
+            .rotate_left(17)
+            .wrapping_mul(PRIMES[3]);
     }
-    for &byte in words.remainder() {
+    for &byte in rest {
         hash = hash
             .wrapping_add(u32::from(byte).wrapping_mul(PRIMES[4]))
             .rotate_left(11)

@@ -106,7 +106,7 @@ impl<'a> SegmentLog<'a> {
     /// The position and batch header that an offset index entry points to; `None` if no matching batch is
     /// there.
     async fn indexed(&mut self, index: &[u8], number: usize) -> Outcome<Option<(u32, Header)>> {
-        let Some(bytes) = index.chunks_exact(OffsetEntry::BYTES).nth(number) else { return Ok(None) };
+        let Some(bytes) = index.as_chunks::<{ OffsetEntry::BYTES }>().0.get(number) else { return Ok(None) };
         let entry = OffsetEntry::decode(bytes, self.segment.base);
         let header = self.header(entry.position).await?;
         Ok(header.filter(|it| it.last <= entry.offset).map(|it| (entry.position, it)))

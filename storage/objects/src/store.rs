@@ -262,7 +262,7 @@ impl Shared {
         let Metrics { pending_reads, pending_writes, .. } = &*self.monitor.metrics;
         if is_write(request) {
             let one_more = |count| (count < PENDING_WRITES_MAX).then_some(count + 1);
-            return pending_writes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_ok();
+            return pending_writes.try_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_ok();
         }
         let (id, mut reads) = (describe(request).1.id, lock(&self.reads));
         let is_busy = reads.get(&id).is_some_and(|count| *count >= SEGMENT_READS_COUNT);

@@ -86,7 +86,8 @@ fn parse(name: &str) -> Option<DirName> {
 fn last_indexed(disk: &dyn Disk, stray: &Path, base: Offset) -> Option<u64> {
     const INDEX_BYTES_MAX: u64 = 64 << 20;
     let index = disk.read_all(&names::segment_path(stray, base, names::INDEX), INDEX_BYTES_MAX).ok()?;
-    let entries = index.chunks_exact(OffsetEntry::BYTES).map(|bytes| OffsetEntry::decode(bytes, base));
+    let entries =
+        index.as_chunks::<{ OffsetEntry::BYTES }>().0.iter().map(|bytes| OffsetEntry::decode(bytes, base));
     entries.rev().find(|entry| entry.position > 0).map(|entry| entry.position.into())
 }
 

@@ -36,7 +36,7 @@ pub fn untar(tar: &[u8]) -> BTreeMap<PathBuf, Packed> {
         let mut size = len;
         if kind == b'S' {
             let entries = |block: &[u8], count: usize, map: &mut Vec<(usize, usize)>| {
-                for entry in block.chunks_exact(24).take(count).filter(|entry| entry[0] != 0) {
+                for entry in block.as_chunks::<24>().0.iter().take(count).filter(|entry| entry[0] != 0) {
                     map.push((octal(&entry[..12]), octal(&entry[12..24])));
                 }
             };

@@ -114,7 +114,7 @@ impl Rollout<'_> {
             let mut subjects = Vec::new();
             steps.retain(|step| {
                 let Step { node, change, before } = step;
-                match self.poll(node, change, Some(before).filter(|_| step.is_pending()), true) {
+                match self.poll(node, change, step.is_pending().then_some(before), true) {
                     Progress::Done => (self.report)(&format!("{node}: done")),
                     Progress::Failed(cause) => failures.push(format!("{node}: {cause}")),
                     Progress::Waiting(subject) => {

@@ -75,7 +75,8 @@ fn parse(fields: &BTreeMap<String, String>) -> Option<Lease> {
     let address =
         Some(Cidr { address: IpAddr::V4(field("ip").parse().ok()?), prefix }).filter(Cidr::is_host)?;
     let words: Vec<&str> = field("staticroutes").split(' ').collect();
-    let mut routes: Vec<Route> = words.chunks_exact(2).filter_map(|it| Route::parse(it[0], it[1])).collect();
+    let mut routes: Vec<Route> =
+        words.as_chunks().0.iter().filter_map(|[to, via]| Route::parse(to, via)).collect();
     // RFC 3442 ignores the router beside classless routes. That would cut off a node that relies on it.
     if routes.iter().all(|route| route.to.prefix > 0) {
         routes.extend(addresses("router").first().copied().map(Route::default_via));

@@ -203,8 +203,8 @@ impl Server {
             })?;
             woken.append(&mut partition.waiting);
         }
-        for token in 0..self.connections.len() {
-            let waiting = self.connections[token].as_ref().and_then(|connection| connection.waiting.as_ref());
+        for (token, connection) in self.connections.iter().enumerate() {
+            let waiting = connection.as_ref().and_then(|connection| connection.waiting.as_ref());
             if waiting.is_some_and(|&(_, deadline)| deadline <= clock::now()) {
                 woken.push(token);
             }

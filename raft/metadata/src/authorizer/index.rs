@@ -253,11 +253,10 @@ fn hash_pattern(seed: u64, (resource, pattern, name): PatternKey<'_>) -> u64 {
 
 /// The hash needs no secret key, because only administrators can add the ACLs that are stored.
 fn hash(seed: u64, bytes: &[u8]) -> u64 {
-    let mut words = bytes[..bytes.len().min(HASHED_SIZE_MAX)].chunks_exact(8);
-    let state = words.by_ref().fold(mix(seed, bytes.len() as u64), |state, word| {
-        mix(state, u64::from_le_bytes(word.try_into().expect("eight bytes")))
-    });
-    mix(state, words.remainder().iter().fold(0, |word, byte| word << 8 | u64::from(*byte)))
+    let (words, rest) = bytes[..bytes.len().min(HASHED_SIZE_MAX)].as_chunks();
+    let state =
+        words.iter().fold(mix(seed, bytes.len() as u64), |state, word| mix(state, u64::from_le_bytes(*word)));
+    mix(state, rest.iter().fold(0, |word, byte| word << 8 | u64::from(*byte)))
 }
 
 fn mix(state: u64, word: u64) -> u64 {

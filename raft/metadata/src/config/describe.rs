@@ -299,7 +299,7 @@ fn broker_synonyms(file: &StaticConfig, layers: &Layers, name: &str, is_sensitiv
     for (layer, source) in layers {
         for name in &names {
             if let Some(value) = layer.get(*name) {
-                synonyms.push(synonym(name, Some(value.clone()).filter(|_| !is_sensitive), source));
+                synonyms.push(synonym(name, (!is_sensitive).then(|| value.clone()), source));
             }
         }
     }

@@ -116,8 +116,7 @@ impl Meter {
         }
         let sample = slot(number);
         sample.expires_ms.fetch_max(now_ms.saturating_add(window_ms), Relaxed);
-        let added = |bits| Some((f64::from_bits(bits) + amount).to_bits());
-        sample.amount.fetch_update(Relaxed, Relaxed, added).expect("there is always a new value");
+        sample.amount.update(Relaxed, Relaxed, |bits| (f64::from_bits(bits) + amount).to_bits());
     }
 
     /// Keeps the quota and the throttle time of the last usage, for the metrics.

@@ -51,9 +51,9 @@ impl Bucket {
         let now_ns = now.0 as f64;
         let changed = |bits| {
             let debt_ns = (f64::from_bits(bits) - now_ns).max(-credit_seconds_max * SECOND_NS);
-            Some((now_ns + change(debt_ns).min(debt_seconds_max * SECOND_NS)).to_bits())
+            (now_ns + change(debt_ns).min(debt_seconds_max * SECOND_NS)).to_bits()
         };
-        self.paid_at.fetch_update(Relaxed, Relaxed, changed).expect("there is always a new value");
+        self.paid_at.update(Relaxed, Relaxed, changed);
     }
 }
 

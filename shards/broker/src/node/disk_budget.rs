@@ -152,7 +152,7 @@ impl Floor {
         if self.earns_until.swap(now.after_ms(2 * WAIT_MS_MAX).0, Relaxed) <= now.0 {
             self.credit_bytes.store(0, Relaxed);
         }
-        self.credit_bytes.fetch_update(Relaxed, Relaxed, |credit| credit.checked_sub(bytes)).is_ok()
+        self.credit_bytes.try_update(Relaxed, Relaxed, |credit| credit.checked_sub(bytes)).is_ok()
     }
 }
 

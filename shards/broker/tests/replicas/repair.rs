@@ -151,7 +151,12 @@ fn a_batch_whose_base_offset_or_epoch_is_corrupt_on_the_other_replica_is_not_tak
         let entries = response.responses.iter_mut().flat_map(|it| &mut it.partitions);
         for records in entries.filter_map(|it| it.records.as_mut()) {
             let mut bytes = records.to_vec();
-            bytes.chunks_exact_mut(70).filter(|batch| batch[7] == 1).for_each(|batch| batch[FIELD] = VALUE);
+            bytes
+                .as_chunks_mut::<70>()
+                .0
+                .iter_mut()
+                .filter(|batch| batch[7] == 1)
+                .for_each(|batch| batch[FIELD] = VALUE);
             *records = bytes.into();
         }
     }

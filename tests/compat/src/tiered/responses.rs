@@ -57,7 +57,7 @@ fn collect(tiered: &Tiered, epoch: i32) -> Option<Vec<String>> {
         for isolation_level in (0..2).filter(|level| time <= 0 || index as i8 & 1 == *level) {
             let (error, offset, timestamp, epoch) = list_offset(leader, time, isolation_level)?;
             // The latest offset comes with the epoch of the present leader.
-            let epoch = Some(epoch).filter(|_| time != LATEST);
+            let epoch = (time != LATEST).then_some(epoch);
             lines.push(format!(
                 "ListOffsets {time} {isolation_level}: {error} {offset} {timestamp} {epoch:?}"
             ));

@@ -60,7 +60,7 @@ impl Partitions {
             node.timers.insert(until, Timer::EarlyRequestTimeout(key));
             let early = &mut self.unopened(key).early;
             if let PartitionRequest::Fetch(params) = &request {
-                early.watches.extend(Some(requester).filter(|_| params.watch_below > 0));
+                early.watches.extend((params.watch_below > 0).then_some(requester));
                 return Some(ShardResponse::Fetch(empty_result(params)));
             }
             early.requests.push(EarlyRequest { until, requester, request });

@@ -65,7 +65,7 @@ impl RemoteReads {
             special::LATEST_TIERED if is_tiered => copied.or(deleted.filter(|last| *last < start)),
             special::EARLIEST_PENDING_UPLOAD if is_tiered => match copied {
                 Some(last) => Some(last.plus(1).max(start)),
-                None => Some(start).filter(|_| !has_remote),
+                None => (!has_remote).then_some(start),
             },
             time @ (0.. | special::MAX_TIMESTAMP) if has_remote => {
                 let timeout_ms = match query.timeout_ms {

@@ -95,7 +95,7 @@ impl Topic {
             return acked.collect();
         }
         // With retention, the log starts at its first segment.
-        let retention_bytes = Some(0).filter(|_| self.goes != Goes::Nothing);
+        let retention_bytes = (self.goes != Goes::Nothing).then_some(0);
         let limits = Limits { retention_bytes, ..Limits::default() };
         let topic = model::Topic {
             name: self.name.to_owned(),

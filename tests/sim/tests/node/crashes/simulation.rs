@@ -181,7 +181,7 @@ impl Workload {
             let is_synced = is_transactional || self.rng.one_in(2);
             let mut configs: BTreeMap<_, _> = configs.iter().cloned().collect();
             configs.extend([of_segment.clone(), ("index.interval.bytes", INDEX_INTERVAL_BYTES.to_string())]);
-            configs.extend(Some(synced.clone()).filter(|_| is_synced));
+            configs.extend(is_synced.then(|| synced.clone()));
             let id = self.create(name, &configs);
             if name != "__transaction_state" {
                 let (batches, records, starts) = (Vec::new(), BTreeMap::new(), Vec::new());
@@ -275,10 +275,8 @@ impl Workload {
             let id = if is_tombstone { 0 } else { self.last_id };
             records.push((self.rng.below(KEYS), id, self.rng.below(self.scale.value_bytes) as usize));
         }
-        let values: Vec<_> = records
-            .iter()
-            .map(|(key, id, len)| (*key, Some(value_of(*id, *len)).filter(|_| *id > 0)))
-            .collect();
+        let values: Vec<_> =
+            records.iter().map(|(key, id, len)| (*key, (*id > 0).then(|| value_of(*id, *len)))).collect();
         let Topic { name, is_transactional, .. } = self.topics[place];
         let bytes = batch(self.producers[place], at, is_transactional, &values);
         let (sent, timing) = self.timed(|rig| send(rig, name, is_transactional, &bytes));

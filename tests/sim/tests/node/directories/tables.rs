@@ -51,7 +51,7 @@ impl Default for Digest {
 impl Digest {
     pub fn add(&mut self, line: &str) {
         self.count += 1;
-        for byte in line.bytes().chain([b'\n']) {
+        for byte in line.bytes().chain(*b"\n") {
             self.state = (self.state ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
         }
     }

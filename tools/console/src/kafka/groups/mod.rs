@@ -144,7 +144,7 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     }
     let uncounted =
         lag::with_records(&brokers, &topics, lag::uncommitted(&topics, &positions, &[]), &mut warnings);
-    let mut response = summary(&group, Some(&positions).filter(|_| has_offsets), !uncounted.is_empty());
+    let mut response = summary(&group, has_offsets.then_some(&positions), !uncounted.is_empty());
     response["epoch"] =
         described.as_ref().and_then(|described| described.epochs).map(|(epoch, _)| epoch).into();
     response["memberCount"] = described.as_ref().map(|_| members.len()).into();
