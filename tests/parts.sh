@@ -444,8 +444,8 @@ long_part() {
     machines:aarch64)
       need aarch64-linux-gnu-gcc qemu-aarch64 ip
       [ -e /usr/aarch64-linux-gnu/include/stdio.h ] || need libc6-dev-arm64-cross
-      [ -d "$(rustc --print target-libdir --target aarch64-unknown-linux-gnu)" ] || command -v micromamba > /dev/null ||
-        skip "needs 'rustup target add aarch64-unknown-linux-gnu', or micromamba"
+      [ -d "$(rustc --print target-libdir --target aarch64-unknown-linux-gnu)" ] || rustup -q target add aarch64-unknown-linux-gnu ||
+        skip "needs rustup's target aarch64-unknown-linux-gnu"
       unshare --user --map-root-user --mount mount -t binfmt_misc none /proc/sys/fs/binfmt_misc 2> /dev/null ||
         skip needs user namespaces and Linux 6.7
       local cross

@@ -14,7 +14,7 @@ debian_package() {
     mvn) echo maven;;
     node) echo nodejs;;
     go) echo golang-go;;
-    python3) echo python3 python3-venv python3-yaml;;
+    python3) echo python3 python3-venv;;
     kinit) echo krb5-user;;
     krb5kdc | kdb5_util) echo krb5-kdc;;
     kadmin.local) echo krb5-admin-server;;

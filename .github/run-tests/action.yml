@@ -14,10 +14,17 @@ runs:
         go-version-file: tests/compat/peer/smoke/franz/go.mod
     - uses: actions/setup-node@v6
       with:
-        node-version: 20
+        node-version: 26
+    - uses: actions/setup-python@v6
+      with:
+        python-version-file: .python-version
+    - uses: actions/setup-java@v5
+      with:
+        distribution: temurin
+        java-version: 25
     - uses: mamba-org/setup-micromamba@v3
     - shell: bash
-      run: rustup toolchain install 1.95.0 --profile minimal --component clippy,rustfmt && rustup default 1.95.0
+      run: rustup toolchain install 1.100.1 --profile minimal --component clippy,rustfmt && rustup default 1.100.1
     - uses: Swatinem/rust-cache@v2
       with:
         cache-directories: ~/.cache/corelog-peer

@@ -48,10 +48,6 @@ jobs:
       - name: Install what only long parts need
         run: sudo apt-get update -q && sudo apt-get install -q -y gcc-aarch64-linux-gnu qemu-user musl-tools iptables libkrb5-dev
       - if: contains(matrix.arguments, 'system:')
-        uses: actions/setup-python@v6
-        with:
-          python-version: "3.11"
-      - if: contains(matrix.arguments, 'system:')
         name: Check out Kafka's system tests
         run: |
           git clone -q --depth 1 --branch 4.4 https://github.com/apache/kafka "$RUNNER_TEMP/kafka"

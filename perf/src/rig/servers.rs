@@ -114,9 +114,7 @@ pub const KAFKA_OPTIONS: &str = "-XX:ActiveProcessorCount=1";
 pub(crate) const KAFKA_ZGC: &str = "kafka-zgc";
 /// ZGC collects while the program allocates, and stalls it without spare heap.
 const ZGC_HEAP: &str = "2g";
-/// Only Java 21 to 23 know `ZGenerational`.
-const ZGC_OPTIONS: &str =
-    "-XX:-UseG1GC -XX:+UseZGC -XX:+AlwaysPreTouch -XX:+IgnoreUnrecognizedVMOptions -XX:+ZGenerational";
+const ZGC_OPTIONS: &str = "-XX:-UseG1GC -XX:+UseZGC -XX:+AlwaysPreTouch";
 
 impl fmt::Display for Server {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -59,10 +59,6 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
                     continue;
                 }
                 let title = format!("{} {codec} {shards} shards {backend}", client.name);
-                if client.name == "platformatic" && *codec == "zstd" && !node_has_zstd() {
-                    report.skip(&title, "zstd needs Node 22.15");
-                    continue;
-                }
                 let count = if is_full { 20_000 } else { 3_000 };
                 report.check(&title, || plain(&node, client, codec, count));
             }
@@ -104,12 +100,6 @@ pub fn build(names: &[&str]) -> Result<String, String> {
     } else {
         Err(String::from_utf8_lossy(&done.stderr).into_owned())
     }
-}
-
-fn node_has_zstd() -> bool {
-    let requested =
-        Command::new("node").args(["-e", "process.exit(require('zlib').zstdCompress ? 0 : 1)"]).status();
-    requested.is_ok_and(|status| status.success())
 }
 
 /// Checks that every record is stored once, in order and without offset gaps.

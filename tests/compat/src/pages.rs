@@ -39,9 +39,9 @@ const SYSTEM_TESTS: [&str; 3] = [
      with Kafka's waits stretched by that factor.",
 ];
 const CLIENTS: [[&str; 3]; 3] = [
-    ["franz-go", "franz-go, three nodes", "The tests of 1.22.3's `pkg/kgo` that use a broker."],
+    ["franz-go", "franz-go, three nodes", "The tests of 1.22.6's `pkg/kgo` that use a broker."],
     ["librdkafka", "librdkafka, three nodes", "The broker tests of 2.12.1, with both group protocols."],
-    ["sarama", "sarama, five nodes", "The functional tests of 1.61.1, behind Toxiproxy."],
+    ["sarama", "sarama, five nodes", "The functional tests of 1.63.0, behind Toxiproxy."],
 ];
 
 /// Writes the pages that are outdated.

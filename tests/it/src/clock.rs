@@ -22,7 +22,11 @@ impl SteppedClock {
         let folder = Folder::new("clock");
         let source = folder.file("clock.c", include_str!("clock.c"));
         let mut compiler = Command::new("cc");
-        compiler.args(["-O2", "-shared", "-fPIC", "-o"]).arg(folder.join("clock.so")).arg(source).arg("-ldl");
+        compiler
+            .args(["-std=gnu23", "-O2", "-shared", "-fPIC", "-o"])
+            .arg(folder.join("clock.so"))
+            .arg(source)
+            .arg("-ldl");
         assert!(compiler.status().expect("a C compiler is installed").success());
         Self { folder, offset: Duration::ZERO }
     }

@@ -1,6 +1,5 @@
-// Round trip by @platformatic/kafka, the producing half; see ../README.md. zstd needs Node 22.15.
+// Round trip by @platformatic/kafka, the producing half; see ../README.md.
 import { pathToFileURL } from 'node:url'
-import zlib from 'node:zlib'
 import { args, record, require, main } from './record.mjs'
 
 const { Producer, ProduceAcks } = await import(pathToFileURL(require.resolve('@platformatic/kafka')).href)
@@ -14,4 +13,4 @@ await main('platformatic', async (from, to) => {
   }
   const answer = await producer.send({ messages, acks: ProduceAcks.ALL, compression: args.codec })
   return Number(answer.offsets[0].offset)
-}, { codecs: ['none', 'gzip', 'snappy', 'lz4', ...(zlib.zstdCompress ? ['zstd'] : [])] })
+}, { codecs: ['none', 'gzip', 'snappy', 'lz4', 'zstd'] })

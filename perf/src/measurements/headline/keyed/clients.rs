@@ -46,7 +46,10 @@ impl Client {
             command.env("JVM_OPTS", "-Xms256m -XX:+AlwaysPreTouch");
         } else {
             let mut compiler = Command::new("cc");
-            compiler.arg(sources.join("keyed.c")).args(["-O2", "-pthread", "-lrdkafka", "-o"]).arg(binary);
+            compiler
+                .arg(sources.join("keyed.c"))
+                .args(["-std=gnu23", "-O2", "-pthread", "-lrdkafka", "-o"])
+                .arg(binary);
             servers::run(&mut compiler).map_err(|error| {
                 io::Error::other(format!("cc and librdkafka's headers are needed: {error}"))
             })?;
