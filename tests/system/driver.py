@@ -3,6 +3,7 @@
 For a test, launch.py starts this file as the first process of new network, PID and mount namespaces.
 """
 import json
+import multiprocessing
 import logging
 import os
 import sys
@@ -54,6 +55,7 @@ def test(plan: dict[str, Any]) -> None:
     from ducktape.command_line.main import main
     from ducktape.tests.reporter import FailedTestSymbolReporter
     FailedTestSymbolReporter.report = lambda _self: None  # it fails unless the tests are below the working directory
+    multiprocessing.set_start_method("fork")  # the test's process needs the changes above, and the nodes
     work, driver = Path.cwd(), os.getpid()
     nodes.start(plan["nodes"], plan["binary"])
     sys.argv = ["ducktape", plan["symbol"], "--cluster", "nodes.Cluster", "--results-root", str(work / "results")]

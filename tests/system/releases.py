@@ -15,6 +15,9 @@ PEER_HOME = Path(os.environ.get("PEER_HOME") or Path(os.environ.get("XDG_CACHE_H
 CACHE = PEER_HOME / "system-tests"
 JARS = CACHE / "jars"  # every node's /opt/jars
 PYTHON = CACHE / "venv/bin/python"
+# The version of Kafka's 4.4 branch. It pins releases of its dependencies that have no build for Python 3.15.
+DUCKTAPE = "ducktape==0.14.0"
+DUCKTAPE_NEEDS = ["boto3", "jinja2", "paramiko", "psutil", "pycryptodome", "pyparsing", "pywinrm", "pyyaml", "pyzmq", "requests", "setuptools"]
 JDK = Path(shutil.which("java") or "java").resolve().parents[1]
 
 CURRENT = "4.4.0"
@@ -25,13 +28,14 @@ ARCHIVED = re.compile(r"kafka-(clients|streams)|connect-runtime|trogdor|jackson-
 
 
 def install_ducktape() -> None:
-    ready = CACHE / "venv/ready"
+    ready = CACHE / f"venv/ready-{sys.implementation.cache_tag}"
     CACHE.mkdir(parents=True, exist_ok=True)
     with open(CACHE / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not ready.exists():
-            subprocess.run([sys.executable, "-m", "venv", CACHE / "venv"], check=True)
-            subprocess.run([PYTHON, "-m", "pip", "install", "-q", "ducktape==0.14.0", "requests", "setuptools"], check=True)
+            subprocess.run([sys.executable, "-m", "venv", "--clear", CACHE / "venv"], check=True)
+            for packages in DUCKTAPE_NEEDS, ["--no-deps", DUCKTAPE]:
+                subprocess.run([PYTHON, "-m", "pip", "install", "-q", *packages], check=True)
             ready.touch()
 
 
