@@ -39,7 +39,7 @@ pub struct Array<'a, T> {
 
 impl<'a, T: View<'a>> Array<'a, T> {
     /// Reads and validates a nullable array.
-    #[inline]
+    #[inline(always)]
     pub fn read_opt(r: &mut Reader<'a>, flexible: bool, version: i16) -> Result<Option<Self>, DecodeError> {
         let Some(count) = r.count_opt(flexible)? else { return Ok(None) };
         let bytes = r.rest();
@@ -51,7 +51,7 @@ impl<'a, T: View<'a>> Array<'a, T> {
     }
 
     /// Reads and validates an array.
-    #[inline]
+    #[inline(always)]
     pub fn read(r: &mut Reader<'a>, flexible: bool, version: i16) -> Result<Self, DecodeError> {
         Self::read_opt(r, flexible, version)?.ok_or(DecodeError::Null)
     }
@@ -120,6 +120,7 @@ pub struct Iter<'a, T> {
 impl<'a, T: View<'a>> Iterator for Iter<'a, T> {
     type Item = T;
 
+    #[inline(always)]
     fn next(&mut self) -> Option<T> {
         self.array.count = self.array.count.checked_sub(1)?;
         let element = T::read(&mut self.reader, self.array.version);

@@ -232,7 +232,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a string as raw bytes.
-    #[inline]
+    #[inline(always)]
     pub fn str(&mut self, flexible: bool) -> Result<Str<'a>, DecodeError> {
         self.str_opt(flexible)?.ok_or(DecodeError::Null)
     }

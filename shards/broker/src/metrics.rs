@@ -506,8 +506,11 @@ impl ApiCounts {
     #[inline(always)]
     pub fn record_times(&mut self, times: &Times, total_ns: u64) {
         self.times.record(total_ns >> TIME_SHIFT);
-        for (stage, ns) in self.stages.iter_mut().zip(times.0).filter(|(_, ns)| *ns >= TIME_NS) {
-            stage.record(ns >> TIME_SHIFT);
+        // With `filter`, or with the array by value, the compiler does not unroll this loop.
+        for (stage, &ns) in self.stages.iter_mut().zip(&times.0) {
+            if ns >= TIME_NS {
+                stage.record(ns >> TIME_SHIFT);
+            }
         }
     }
 

@@ -159,7 +159,7 @@ fn put_body(
         for entry in &mut fetch.entries[index..end] {
             let start = if is_pipelined { entry.position.offset } else { Offset::NONE };
             let end = if is_pipelined || window > 0 { entry.end() } else { None };
-            if let Some(result) = entry.result.take() {
+            if let Some(result) = &mut entry.result {
                 let (mut leader, before) = (LeaderIdAndEpoch::default(), ranges.size);
                 let is_reassigned = result.is_reassigned;
                 if result.error != ErrorCode::None {
@@ -173,7 +173,16 @@ fn put_body(
                         (leader.leader_id, leader.leader_epoch) = leaders.name("", id, entry.partition);
                     }
                 }
-                put_entry(out, &mut writer, ranges, result, entry, leader, (start, end))?;
+                put_entry(
+                    out,
+                    &mut writer,
+                    ranges,
+                    result,
+                    (entry.partition, entry.granted),
+                    leader,
+                    (start, end),
+                )?;
+                entry.result = None;
                 let size = (ranges.size - before) as u64;
                 let FetchedBy::Follower(replica) = &fetch.by else {
                     metrics.topics.of(metrics_slot).bytes_out += size;
@@ -216,21 +225,20 @@ fn put_entry(
     out: &mut Vec<u8>,
     writer: &mut FetchResponseWriter,
     ranges: &mut Ranges<'_>,
-    mut result: FetchResult,
-    entry: &FetchEntry,
+    result: &mut FetchResult,
+    (partition_index, len): (i32, u32),
     current_leader: LeaderIdAndEpoch,
     (start, end): (Offset, Option<Offset>),
 ) -> Result<(), EncodeError> {
-    let hot = result.plan.take_if(|plan| entry.granted > 0 && plan.resident);
+    let hot = result.plan.take_if(|plan| len > 0 && plan.resident);
     let hot = hot.map(|plan| FileRange {
         file: plan.file,
         position: plan.position,
-        len: entry.granted,
-        copy: result.tail.take().map(|tail| tail.slice(plan.position, entry.granted)),
+        len,
+        copy: result.tail.take().map(|tail| tail.slice(plan.position, len)),
     });
-    let len = entry.granted;
     let mut encoded = FetchPartitionEntry {
-        partition_index: entry.partition,
+        partition_index,
         error_code: result.error.code(),
         high_watermark: result.hw.0,
         last_stable_offset: result.lso.0,

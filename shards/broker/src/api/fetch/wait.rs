@@ -420,10 +420,11 @@ impl FetchWait {
         entry.watching |= result.readiness == Readiness::Watching;
         entry.has_waiter |= result.idle.is_some() && self.watch_below > 0;
         self.planned_size += planned_size(&result);
-        match entry.result.replace(result) {
-            Some(previous) => self.planned_size -= planned_size(&previous),
+        match &entry.result {
+            Some(previous) => self.planned_size -= planned_size(previous),
             None => self.missing -= 1,
         }
+        entry.result = Some(result);
     }
 
     /// Stores a cold read. Returns whether that ends [`Stage::Reading`].
