@@ -64,7 +64,8 @@ pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, Stri
         (None, None, Some(false)) => Identity::Anonymous,
         _ => return Err(gcs.error("credentials.*", "set exactly one of json, path and default")),
     };
-    let (builder, mut renewal) = (GoogleCloudStorageBuilder::new(), None);
+    // Only a bulk delete would need the JSON API, which an endpoint may lack.
+    let (builder, mut renewal) = (GoogleCloudStorageBuilder::new().with_disable_bulk_delete(true), None);
     let builder = match identity {
         Identity::Anonymous => builder.with_bearer_token("").with_skip_signature(true),
         Identity::Token(token) => builder.with_credentials(token),
