@@ -53,8 +53,9 @@ def make_initramfs(work, binary, kernel):
         (root / folder).mkdir(parents=True)
     run("strip", "-o", root / "bin/corelog", binary)
     busybox = shutil.copy(shutil.which("busybox"), root / "bin")
-    # ldd fails for a static busybox.
-    libraries = subprocess.run(["ldd", binary, busybox], capture_output=True, text=True, check=False).stdout
+    # ldd fails for a static busybox. The machine searches only Debian's directories.
+    command = ["env", "LD_LIBRARY_PATH=/lib/x86_64-linux-gnu", "ldd", binary, busybox]
+    libraries = subprocess.run(command, capture_output=True, text=True, check=False).stdout
     for library in re.findall(r"(/\S+) \(0x", libraries):
         (root / library[1:]).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(library, root / library[1:])
