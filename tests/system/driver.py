@@ -3,8 +3,8 @@
 For a test, launch.py starts this file as the first process of new network, PID and mount namespaces.
 """
 import json
-import multiprocessing
 import logging
+import multiprocessing
 import os
 import sys
 import tempfile

@@ -54,7 +54,7 @@ pub fn binary() -> PathBuf {
     }
     let own = std::env::current_exe().expect("a process knows its program");
     let near = own.ancestors().skip(1).map(|dir| dir.join("corelog"));
-    near.take(3).find(|path| path.is_file()).unwrap_or_else(|| {
+    near.take(5).find(|path| path.is_file()).unwrap_or_else(|| {
         panic!("no corelog beside {}: run `cargo build`, or set CORELOG_BIN", own.display())
     })
 }
