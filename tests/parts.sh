@@ -323,7 +323,7 @@ long_part() {
       unshare -Urn true 2> /dev/null || skip needs network namespaces
       need ip openssl; build || return;;
     system)
-      [ -n "${KAFKA_CHECKOUT:-}" ] || skip "needs a checkout of Kafka's 4.4 branch in KAFKA_CHECKOUT"
+      [ -n "${KAFKA_CHECKOUT:-}" ] || skip "needs a checkout of Kafka 4.4.0 in KAFKA_CHECKOUT"
       unshare --net --pid --mount --fork true 2> /dev/null || skip needs root and namespaces
       need python3 java javac mvn ip iptables nc.openbsd ps; build || return;;
     *) need python3 java javac mvn; build || return;;

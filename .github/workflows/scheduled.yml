@@ -50,7 +50,7 @@ jobs:
       - if: contains(matrix.arguments, 'system:')
         name: Check out Kafka's system tests
         run: |
-          git clone -q --depth 1 --branch 4.4 https://github.com/apache/kafka "$RUNNER_TEMP/kafka"
+          git clone -q --depth 1 --branch 4.4.0 https://github.com/apache/kafka "$RUNNER_TEMP/kafka"
           echo "KAFKA_CHECKOUT=$RUNNER_TEMP/kafka" >> "$GITHUB_ENV"
       - uses: ./.github/run-tests
         with:

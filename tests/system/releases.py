@@ -15,7 +15,7 @@ PEER_HOME = Path(os.environ.get("PEER_HOME") or Path(os.environ.get("XDG_CACHE_H
 CACHE = PEER_HOME / "system-tests"
 JARS = CACHE / "jars"  # every node's /opt/jars
 PYTHON = CACHE / "venv/bin/python"
-# The version of Kafka's 4.4 branch. It pins releases of its dependencies that have no build for Python 3.15.
+# The version of Kafka 4.4.0. It pins releases of its dependencies that have no build for Python 3.15.
 DUCKTAPE = "ducktape==0.14.0"
 DUCKTAPE_NEEDS = ["boto3", "jinja2", "paramiko", "psutil", "pycryptodome", "pyparsing", "pywinrm", "pyyaml", "pyzmq", "requests", "setuptools"]
 JDK = Path(shutil.which("java") or "java").resolve().parents[1]
