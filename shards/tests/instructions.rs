@@ -49,7 +49,7 @@ fn instructions(shards: u16) -> u64 {
     let output = Command::new("valgrind")
         .args(["--tool=callgrind", "--max-threads=1000"])
         .arg(format!("--callgrind-out-file={}", profile.display()))
-        .arg("--toggle-collect=shards::event_loop::Loop<*>::step")
+        .arg("--toggle-collect=<shards::event_loop::Loop<*>>::step")
         .arg(std::env::current_exe().expect("the test has a path"))
         .args(["--exact", NAME])
         .env(SHARDS_VARIABLE, shards.to_string())
