@@ -7,7 +7,7 @@ const { Consumer, Producer, FetchIsolationLevels } = await import(pathToFileURL(
 const base = app => ({ clientId: app.name, bootstrapBrokers: app.bootstrap })
 
 // An error lists those of all attempts. The last one has made the library give up.
-// Of a response's errors only the first is real: 1.35.0 misreads what follows a tagged field.
+// A response counts by its first error.
 function kindOf (error) {
   const cause = error.errors?.at(error.response ? 0 : -1)
   return cause ? kindOf(cause) : error.apiId ?? error.code ?? error.name
