@@ -118,7 +118,7 @@ fetch_tool() {
     weed) fetch_conda "$1" seaweedfs;;
     minio) fetch_conda "$1" minio-server;;
     tinyproxy) fetch_debian "$1" "usr/bin/$1";;
-    azurite-blob) fetch_npm "$1" azurite@3.37.0;;
+    azurite-blob) fetch_npm "$1" azurite@3.38.0;;
     cargo-deny) fetch_conda "$1" "$1" || cargo install -q --locked --root "$TOOLS" "$1";;
     docker-compose) fetch_conda "$1" "$1";;
     etcd) fetch_conda "$1" "$1";;
