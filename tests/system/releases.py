@@ -17,7 +17,8 @@ JARS = CACHE / "jars"  # every node's /opt/jars
 PYTHON = CACHE / "venv/bin/python"
 # The version of Kafka 4.4.0. It pins releases of its dependencies that have no build for Python 3.15.
 DUCKTAPE = "ducktape==0.14.0"
-DUCKTAPE_NEEDS = ["boto3", "jinja2", "paramiko", "psutil", "pycryptodome", "pyparsing", "pywinrm", "pyyaml", "pyzmq", "requests", "setuptools"]
+DUCKTAPE_NEEDS = ["boto3==1.45.15", "jinja2==3.1.6", "paramiko==5.1.0", "psutil==7.2.2", "pycryptodome==4.8.1", "pyparsing==3.3.4",
+                  "pywinrm==0.5.0", "pyyaml==6.0.5", "pyzmq==27.3.0", "requests==2.34.2", "setuptools==84.2.1"]
 JDK = Path(shutil.which("java") or "java").resolve().parents[1]
 
 CURRENT = "4.4.0"
