@@ -49,7 +49,8 @@ mod tests {
 
     #[test]
     fn the_commit_is_found_in_loose_packed_detached_and_linked_checkouts() {
-        let (one, two) = ("1".repeat(40), "2".repeat(40));
+        let one = "1".repeat(40);
+        let two = "2".repeat(40);
         let packed = format!("# pack-refs\n{two} refs/x/refs/heads/main\n{one} refs/heads/main\n");
         let on_main = (".git/HEAD", "ref: refs/heads/main\n");
         let other = (".git/refs/heads/other", &*two);

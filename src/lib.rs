@@ -49,7 +49,8 @@ pub unsafe fn run_command_line() -> ExitCode {
         Ok(command) => run(command),
         Err(Exit::Help(text)) => output::print(&text, 0),
         Err(Exit::Version) => {
-            let (own, kafka) = (env!("CARGO_PKG_VERSION"), view::KAFKA_VERSION);
+            let own = env!("CARGO_PKG_VERSION");
+            let kafka = view::KAFKA_VERSION;
             let commit = env!("CORELOG_COMMIT");
             output::print(&format!("corelog {own} (Apache Kafka {kafka}) commit {commit}\n"), 0)
         }

@@ -203,7 +203,8 @@ fn line(format: Format, ms: i64, level: Level, message: &str, fields: &[Field]) 
         Format::Kafka => {
             // log4j uses the local time zone.
             let time = utc(ms + 1000 * os::seconds_east(ms.div_euclid(1000)));
-            let (date, clock) = (&time[..10], time[11..23].replace('.', ","));
+            let date = &time[..10];
+            let clock = time[11..23].replace('.', ",");
             let _ = write!(out, "[{date} {clock}] {} {}", level.name(), one_line(message));
             for (name, value) in fields {
                 let _ = write!(out, " {name}={}", quoted(&value.to_string()));

@@ -328,7 +328,8 @@ mod tests {
 
     #[test]
     fn the_advertised_host_name_is_the_one_that_its_address_resolves_to() {
-        let (v4, v6): (IpAddr, IpAddr) = ([10, 0, 0, 7].into(), [0xfd00, 0, 0, 0, 0, 0, 0, 7].into());
+        let v4: IpAddr = [10, 0, 0, 7].into();
+        let v6: IpAddr = [0xfd00, 0, 0, 0, 0, 0, 0, 7].into();
         let resolve = |name: &str| match name {
             "pod-0" | "pod-0.brokers.test" => vec![v6, v4],
             _ => Vec::new(),

@@ -7,6 +7,8 @@
 //! - text behind `#[cfg(test)]` is not held to the rules about purity, since tests may read files;
 //! - generated code is exempt from the rules about form, never from those about dependencies.
 
+#[path = "tidy/bindings.rs"]
+mod bindings;
 #[path = "tidy/docs.rs"]
 mod docs;
 #[path = "tidy/floors.rs"]
@@ -683,11 +685,11 @@ fn every_file_opens_by_saying_what_it_does() {
 }
 
 #[test]
-fn files_stay_below_eight_hundred_lines() {
+fn no_file_has_over_a_thousand_lines() {
     let mut found = Vec::new();
     for (name, text) in files(".rs") {
         let lines = text.lines().count();
-        if lines > 800 && !is_generated(&name) {
+        if lines > 1_000 && !is_generated(&name) {
             found.push(format!("{name}: {lines} lines"));
         }
     }

@@ -362,7 +362,8 @@ fn beside(options: &Options<'_>) -> io::Result<()> {
         }
         None => beside::CASES.to_vec(),
     };
-    let (read, fill) = (options.number::<f64>("--read-rate")?, options.number::<f64>("--fill-rate")?);
+    let read = options.number::<f64>("--read-rate")?;
+    let fill = options.number::<f64>("--fill-rate")?;
     let run = Run {
         setup: options.setup()?,
         cases,
@@ -659,7 +660,8 @@ fn balance(options: &Options<'_>) -> io::Result<()> {
 }
 
 fn planning(options: &Options<'_>) -> io::Result<()> {
-    let (setup, replicas_count) = (options.setup()?, options.positive("--replicas", 200_000)?);
+    let setup = options.setup()?;
+    let replicas_count = options.positive("--replicas", 200_000)?;
     options.conclude(&setup, planning::measure(&setup, replicas_count, options.positive("--rounds", 3)?))
 }
 
@@ -705,7 +707,8 @@ fn bare(options: &Options<'_>) -> io::Result<()> {
     if let Some(cpu) = options.number("--cpu")? {
         Cpus::one(cpu).enter()?;
     }
-    let (port, dir) = (options.required("--port")?, options.required::<PathBuf>("--dir")?);
+    let port = options.required("--port")?;
+    let dir = options.required::<PathBuf>("--dir")?;
     let leader = options.number("--leader")?.unwrap_or(FETCHING_ON_LOOPBACK.leader);
     let link = Link { leader, is_pushing: options.has("--push") };
     match options.text("--role") {

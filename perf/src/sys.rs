@@ -79,7 +79,8 @@ impl Epoll {
         // SAFETY: `Ready` is laid out as `epoll_event`, the kernel writes at most `capacity` of them, and it
         // reads `timeout`.
         let found = unsafe {
-            let (fd, list) = (self.fd.as_raw_fd(), ready.as_mut_ptr().cast());
+            let fd = self.fd.as_raw_fd();
+            let list = ready.as_mut_ptr().cast();
             libc::epoll_pwait2(fd, list, capacity, &raw const timeout, std::ptr::null())
         };
         match check(found) {
@@ -123,7 +124,8 @@ pub fn send(socket: &TcpStream, bytes: &[u8], more: bool) -> io::Result<usize> {
 /// While a socket is corked, only full packets leave it.
 pub fn cork(socket: &TcpStream, is_corked: bool) -> io::Result<()> {
     let value = libc::c_int::from(is_corked);
-    let (pointer, size) = ((&raw const value).cast(), size_of_val(&value) as libc::socklen_t);
+    let pointer = (&raw const value).cast();
+    let size = size_of_val(&value) as libc::socklen_t;
     // SAFETY: `value` lives through the call, which only reads it.
     check(unsafe { libc::setsockopt(socket.as_raw_fd(), libc::IPPROTO_TCP, libc::TCP_CORK, pointer, size) })
         .map(drop)
@@ -150,7 +152,8 @@ pub fn evict(file: &File) -> io::Result<()> {
 
 /// Starts to write a range of a file to the disk, and does not wait.
 pub fn start_write_back(file: &File, range: std::ops::Range<u64>) -> io::Result<()> {
-    let (from, len) = (range.start as _, (range.end - range.start) as _);
+    let from = range.start as _;
+    let len = (range.end - range.start) as _;
     // SAFETY: no pointers are passed.
     check(unsafe { libc::sync_file_range(file.as_raw_fd(), from, len, libc::SYNC_FILE_RANGE_WRITE) })
         .map(drop)
@@ -279,7 +282,8 @@ pub fn set_relative_niceness(thread: u32, change: i32) -> io::Result<()> {
 
 /// The CPU time of a process so far, with that of its ended threads.
 pub fn cpu_seconds(pid: u32) -> io::Result<f64> {
-    let (mut clock, mut time) = (0, libc::timespec { tv_sec: 0, tv_nsec: 0 });
+    let mut clock = 0;
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: `clock` and `time` live through the calls that write them.
     unsafe {
         match libc::clock_getcpuclockid(pid as libc::pid_t, &raw mut clock) {

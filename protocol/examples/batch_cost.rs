@@ -41,7 +41,8 @@ fn main() {
 fn nanos(mut work: impl FnMut() -> bool) -> f64 {
     let mut best = f64::MAX;
     for _ in 0..7 {
-        let (start, rounds) = (Instant::now(), 300);
+        let start = Instant::now();
+        let rounds = 300;
         for _ in 0..rounds {
             assert!(black_box(work()));
         }

@@ -72,7 +72,8 @@ fn read_metric<'a>(
     resource: &[Attribute<'a>],
     visit: &mut impl FnMut(Point<'a, '_>),
 ) -> Result<(), Malformed> {
-    let (mut name, mut data) = ("", None);
+    let mut name = "";
+    let mut data = None;
     for field in Fields(metric) {
         match field? {
             (1, Field::Bytes(bytes)) => name = text(bytes)?,
@@ -107,7 +108,8 @@ fn read_metric<'a>(
 }
 
 fn kind_of_sum(sum: &[u8]) -> Result<Kind, Malformed> {
-    let (mut is_delta, mut is_monotonic) = (false, false);
+    let mut is_delta = false;
+    let mut is_monotonic = false;
     for field in Fields(sum) {
         match field? {
             (2, Field::Number(temporality)) => is_delta = temporality == 1,
@@ -128,7 +130,8 @@ fn maybe_attribute<'a>(
     if number != wanted {
         return Ok(());
     }
-    let (mut name, mut value) = ("", Cow::Borrowed(""));
+    let mut name = "";
+    let mut value = Cow::Borrowed("");
     for field in Fields(pair) {
         match field? {
             (1, Field::Bytes(bytes)) => name = text(bytes)?,

@@ -60,7 +60,8 @@ mod tests {
 
     #[test]
     fn equal_seeds_give_equal_streams_and_bounds_hold() {
-        let (mut a, mut b) = (Rng::new(1), Rng::new(1));
+        let mut a = Rng::new(1);
+        let mut b = Rng::new(1);
         for bound in 1..1000 {
             let x = a.below(bound);
             assert_eq!(x, b.below(bound));

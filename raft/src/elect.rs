@@ -39,7 +39,8 @@ impl Raft {
         if granted && !vote.pre_vote && self.election.voted.is_none() {
             self.election.voted = Some(vote.replica);
             self.persist(fx);
-            let (deadline, me) = (self.election_deadline(now), self.me());
+            let deadline = self.election_deadline(now);
+            let me = self.me();
             match &mut self.role {
                 Role::Unattached { deadline: current } => *current = deadline,
                 // Restart the pre-vote, because the earlier responses were for a different election.
@@ -372,7 +373,8 @@ impl Raft {
 
     /// After a lost pre-vote, becomes a follower if the leader's endpoint is known, or else unattached.
     fn on_pre_vote_lost(&mut self, now: Now, fx: &mut RaftEffects) {
-        let (epoch, leader) = (self.election.epoch, self.election.leader);
+        let epoch = self.election.epoch;
+        let leader = self.election.leader;
         match leader {
             Some(leader) if self.leader_endpoints.get(&self.config.listener).is_some() => {
                 self.become_follower(now, epoch, leader, self.leader_endpoints.clone(), fx);
@@ -387,7 +389,8 @@ impl Raft {
             Role::Candidate { ballot, deadline } => (false, ballot, *deadline),
             _ => return Mono::NEVER,
         };
-        let (pending_voters, lost) = (ballot.pending_voters(), ballot.is_lost());
+        let pending_voters = ballot.pending_voters();
+        let lost = ballot.is_lost();
         if now.mono >= deadline && !self.is_stopping() {
             if pre_vote {
                 self.on_pre_vote_lost(now, fx);
@@ -426,7 +429,9 @@ impl Raft {
 
     pub(crate) fn poll_resigned(&mut self, now: Now, fx: &mut RaftEffects) -> Mono {
         let Role::Resigned { deadline, unacknowledged, successors } = &self.role else { return Mono::NEVER };
-        let (deadline, unacknowledged, successors) = (*deadline, unacknowledged.clone(), successors.clone());
+        let deadline = *deadline;
+        let unacknowledged = unacknowledged.clone();
+        let successors = successors.clone();
         if now.mono >= deadline && !self.is_stopping() {
             // Bump the epoch, so that responses stop naming this node as the leader.
             let Some(epoch) = self.next_epoch() else { return Mono::NEVER };

@@ -42,7 +42,8 @@ pub(crate) struct OlderLeader {
 impl Raft {
     pub(crate) fn poll_follower(&mut self, now: Now, fx: &mut RaftEffects) -> Mono {
         let Role::Follower(follower) = &self.role else { return Mono::NEVER };
-        let (deadline, update_at) = (follower.deadline, follower.update_voter_at);
+        let deadline = follower.deadline;
+        let update_at = follower.update_voter_at;
         if self.is_stopping() {
             return Mono::NEVER;
         }
@@ -168,7 +169,8 @@ impl Raft {
             return Mono::NEVER;
         }
         let cluster_id = Some(self.config.cluster_id.clone());
-        let (replica, epoch) = (self.me(), self.election.epoch);
+        let replica = self.me();
+        let epoch = self.election.epoch;
         let download = match &self.role {
             Role::Follower(Follower { download, .. }) if Some(peer.id) == self.election.leader => {
                 download.as_ref()
@@ -328,7 +330,9 @@ impl Raft {
     /// Appends the leading batches that are complete, valid and contiguous. Returns false if there are none.
     fn append_fetched(&mut self, bytes: &Bytes, fx: &mut RaftEffects) -> bool {
         let first = self.log.end;
-        let (mut next, mut epoch, mut taken) = (first, self.log.last_epoch(), 0);
+        let mut next = first;
+        let mut epoch = self.log.last_epoch();
+        let mut taken = 0;
         let mut controls: Vec<(Offset, Control)> = Vec::new();
         let mut epochs = Vec::new();
         for batch in Batches::new(bytes) {

@@ -177,7 +177,8 @@ impl Raft {
     /// Advances the high watermark to the majority's end offset. Completes the delayed fetches and any voter
     /// change that is now committed.
     pub(crate) fn update_high_watermark(&mut self, now: Now, fx: &mut RaftEffects) {
-        let (me, synced) = (self.me(), self.log.synced);
+        let me = self.me();
+        let synced = self.log.synced;
         let Role::Leader(leader) = &mut self.role else { return };
         if let Some(mine) = leader.voters.iter_mut().find(|replica| replica.key.names(me)) {
             mine.end = Some(synced);
@@ -259,7 +260,9 @@ impl Raft {
 
     /// Records that the replica has acknowledged all offsets before `end`.
     fn update_replica_state(&mut self, now: Now, key: ReplicaKey, end: Offset, fx: &mut RaftEffects) {
-        let (me, leader_end, check_quorum_ms) = (self.config.node_id, self.log.end, self.check_quorum_ms());
+        let me = self.config.node_id;
+        let leader_end = self.log.end;
+        let check_quorum_ms = self.check_quorum_ms();
         let Some(leader) = self.leader() else { return };
         let replica = leader.replica(key);
         // A replica that reaches the leader's end offset as of its previous Fetch was caught up at that time.
@@ -288,7 +291,9 @@ impl Raft {
 
     fn fetched(&self, fetch: &Fetch) -> Fetched {
         let from = fetch.position.end;
-        let (mut diverging, mut snapshot, mut records) = (None, None, Records::None);
+        let mut diverging = None;
+        let mut snapshot = None;
+        let mut records = Records::None;
         match self.position_of(fetch) {
             Position::Valid if from < self.log.end => {
                 let bytes_max = fetch.bytes_max.clamp(0, self.config.fetch_bytes_max);
@@ -338,7 +343,8 @@ impl Raft {
         if fetch.position < 0 || fetch.position >= size {
             return error_response(self, code::POSITION_OUT_OF_RANGE);
         }
-        let (me, check_quorum_ms) = (self.config.node_id, self.check_quorum_ms());
+        let me = self.config.node_id;
+        let check_quorum_ms = self.check_quorum_ms();
         if fetch.replica.id != me
             && let Some(leader) = self.leader()
         {
@@ -355,7 +361,8 @@ impl Raft {
     }
 
     pub(crate) fn on_describe(&mut self, now: Now) -> Response {
-        let (me, end) = (self.me(), self.log.end);
+        let me = self.me();
+        let end = self.log.end;
         let mut quorum = Quorum {
             error: code::NOT_LEADER_OR_FOLLOWER,
             leader: self.config.node_id,

@@ -45,7 +45,8 @@ impl Raft {
     /// Accepts newly reported endpoints for the known leader if its current address is failing.
     pub(crate) fn maybe_replace_leader_endpoints(&mut self, endpoints: Endpoints) {
         let listener = &self.config.listener;
-        let (old, new) = (self.leader_endpoints.get(listener), endpoints.get(listener));
+        let old = self.leader_endpoints.get(listener);
+        let new = endpoints.get(listener);
         if self.current_leader_address().is_failing && old.is_some() && new.is_some() && old != new {
             self.leader_endpoints = endpoints;
             self.leader_address.uses_fallback = self.kraft_version() == 0;

@@ -428,7 +428,8 @@ impl Raft {
 
     /// Appends batches of the current epoch. `next` is the new log end offset.
     pub(crate) fn append(&mut self, batches: Bytes, next: Offset, fx: &mut RaftEffects) {
-        let (offset, epoch) = (self.log.end, self.election.epoch);
+        let offset = self.log.end;
+        let epoch = self.election.epoch;
         self.log.append(epoch, next);
         fx.push(RaftEffect::Append { offset, epoch, batches });
     }

@@ -67,8 +67,10 @@ impl Raft {
     /// Returns the request, if any, that brings this follower's entry in the voter set up to date.
     pub(crate) fn own_voter_request(&self) -> Option<Request> {
         let Role::Follower(follower) = &self.role else { return None };
-        let (mine, cluster_id) = (self.config.as_voter(), Some(self.config.cluster_id.clone()));
-        let (entry, is_dynamic) = (self.voters().get(mine.key.id), self.kraft_version() > 0);
+        let mine = self.config.as_voter();
+        let cluster_id = Some(self.config.cluster_id.clone());
+        let entry = self.voters().get(mine.key.id);
+        let is_dynamic = self.kraft_version() > 0;
         if self.is_voter() {
             let is_known = if is_dynamic { entry == Some(&mine) } else { follower.has_updated_leader };
             return (!is_known).then_some(Request::UpdateVoter(UpdateVoter {
@@ -279,7 +281,8 @@ impl Raft {
         if let Some(error) = self.validate_leader_only_request(update.epoch) {
             return Err(error);
         }
-        let (min, max) = (update.kraft_version_min, update.kraft_version_max);
+        let min = update.kraft_version_min;
+        let max = update.kraft_version_max;
         let valid = update.voter.id.0 >= 0
             && !update.voter.directory.is_zero()
             && update.endpoints.get(&self.config.listener).is_some()

@@ -70,7 +70,8 @@ pub struct Endpoints(Option<Arc<[Endpoint]>>);
 /// Ignores order, because Kafka writes endpoints in hash map order.
 impl PartialEq for Endpoints {
     fn eq(&self, other: &Self) -> bool {
-        let (ours, theirs) = (self.list(), other.list());
+        let ours = self.list();
+        let theirs = other.list();
         let covers = |all: &[Endpoint], some: &[Endpoint]| some.iter().all(|one| all.contains(one));
         ours.len() == theirs.len() && covers(ours, theirs) && covers(theirs, ours)
     }

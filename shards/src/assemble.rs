@@ -219,7 +219,9 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     let tls = Arc::new(tls.map_err(AssembleError::Tls)?);
     setup.tls = Arc::clone(&tls);
     let shards = layout.shards;
-    (setup.shards, setup.pinned, setup.others) = (shards, layout.pinned, layout.others);
+    setup.shards = shards;
+    setup.pinned = layout.pinned;
+    setup.others = layout.others;
     setup.quorum_cpus = layout.quorum;
     // Those of the log, the signals and the key stores have started already.
     sys::thread::set_affinity_of_other_threads(&setup.thread_cpus().services);
@@ -253,7 +255,8 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     });
     setup.log_dirs = log_dirs.collect();
     let identity = Arc::clone(for_store.get_or_init(|| Arc::new(identity)));
-    let (for_machines, validator) = (Arc::clone(&identity), Arc::clone(&tls));
+    let for_machines = Arc::clone(&identity);
+    let validator = Arc::clone(&tls);
     let machine = move |context: CoreContext| {
         let rng = Rng::new(context.seed);
         let identity = Arc::clone(&for_machines);
@@ -298,7 +301,8 @@ pub(crate) fn reject_tiered(disk: &dyn Disk, config: &StaticConfig) -> Result<()
 }
 
 fn setup(parts: &Parts, disk: Arc<dyn Disk>) -> Setup {
-    let (fixed, settings) = (&parts.config.fixed, parts.config.settings());
+    let fixed = &parts.config.fixed;
+    let settings = parts.config.settings();
     let node = &parts.config.node;
     let buffer = |key: &str| Some(settings.read::<i32>(key)).filter(|size| *size > 0);
     let mut setup = Setup::new(disk, Arc::clone(&parts.notify));

@@ -39,7 +39,9 @@ mod tests {
 
     #[test]
     fn shard_load_is_cpu_time_minus_spinning() {
-        let (mut busy, at, ms) = (Busy::default(), |ms| Mono(0).after_ms(ms), Duration::from_millis);
+        let mut busy = Busy::default();
+        let at = |ms| Mono(0).after_ms(ms);
+        let ms = Duration::from_millis;
         assert_eq!([199, 200].map(|ms| busy.is_due(at(ms))), [false, true]);
         assert_eq!(busy.measure(at(200), ms(10)), 5);
         busy.spun = ms(40);

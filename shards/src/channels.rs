@@ -169,7 +169,8 @@ impl Wiring {
 impl Channels {
     /// Creates the channels to `me`. Its own thread calls this, so that they are on its NUMA node.
     pub fn new(me: CoreId, wiring: &Wiring) -> Self {
-        let (count, to) = (wiring.bells.len(), usize::from(me.0));
+        let count = wiring.bells.len();
+        let to = usize::from(me.0);
         let capacity = (CORE_CAPACITY_MAX / count).next_power_of_two().clamp(16, CHANNEL_CAPACITY_MAX);
         let arrivals = Arc::<Arrivals>::default();
         let channel_from = |from: usize| {
@@ -369,7 +370,8 @@ mod tests {
     #[test]
     fn sender_sees_freed_capacity_before_it_sleeps() {
         let (_, mut ends) = ends(2);
-        let (mut there, mut here) = (ends.remove(1), ends.remove(0));
+        let mut there = ends.remove(1);
+        let mut here = ends.remove(0);
         let message = || ChannelMessage::PeerResponse(Token::NONE, Ok(Bytes::new()));
         (0..2 * CHANNEL_CAPACITY_MAX).for_each(|_| assert!(here.send(CoreId(1), message())));
         here.move_on();
@@ -451,7 +453,8 @@ mod tests {
     #[test]
     fn push_after_a_drain_sets_the_arrival_bit_before_the_wake_up() {
         let (_, mut ends) = ends(2);
-        let (mut there, mut here) = (ends.remove(1), ends.remove(0));
+        let mut there = ends.remove(1);
+        let mut here = ends.remove(0);
         here.send(CoreId(1), numbered(1));
         assert_eq!(drained(&mut there, |_| {}), [(0, 1)]);
         here.send(CoreId(1), numbered(2));
@@ -479,7 +482,9 @@ mod tests {
                 scope.spawn(move || {
                     let me = end.me().0;
                     let others = || (0..CORES).filter(move |core| *core != me);
-                    let (mut round, mut sent, mut received) = (0, 0, [0; CORES as usize]);
+                    let mut round = 0;
+                    let mut sent = 0;
+                    let mut received = [0; CORES as usize];
                     loop {
                         for (from, number) in drained(&mut end, wake) {
                             assert_eq!(number, received[usize::from(from)]);
@@ -489,7 +494,8 @@ mod tests {
                             for number in sent..sent + burst(round) {
                                 others().for_each(|to| assert!(end.send(CoreId(to), numbered(number))));
                             }
-                            (sent, round) = (sent + burst(round), round + 1);
+                            sent = sent + burst(round);
+                            round = round + 1;
                         }
                         end.move_on();
                         end.ring_with(wake);

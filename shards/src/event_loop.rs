@@ -251,9 +251,11 @@ impl<M: Machine, B: Backend> Loop<M, B> {
 
     /// Flushes the connections, and lets the machine time the requests of the turn.
     fn send(&mut self, began: Mono) {
-        let (sending, sendfiles_count) = (self.now.mono, self.backend.calls().sendfile);
+        let sending = self.now.mono;
+        let sendfiles_count = self.backend.calls().sendfile;
         self.sockets.flush(sending, &mut self.backend, &mut self.events);
-        let (now, may_read) = (self.backend.mono(), self.backend.calls().sendfile > sendfiles_count);
+        let now = self.backend.mono();
+        let may_read = self.backend.calls().sendfile > sendfiles_count;
         self.end_lap(now, Worker::Task(Task::Responses), may_read);
         let turn = TurnEnd { began, sending, now: self.now, backlogs: &self.sockets.timing.backlogs };
         self.machine.on_turn_end(&turn, &mut self.effects);
@@ -290,7 +292,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         self.inbox.swap(&mut self.commands);
         let has_report = self.commands.iter().any(|command| matches!(command, Command::Report(_)));
         for command in self.commands.drain(..) {
-            let (backend, events) = (&mut self.backend, &mut self.events);
+            let backend = &mut self.backend;
+            let events = &mut self.events;
             match command {
                 Command::Open { transport, listener, address, user, at } => {
                     // A controller listener accepts before its core has started.
@@ -351,7 +354,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             }
         }
         if has_report {
-            let (now, reports) = (self.backend.mono(), (Worker::Task(Task::Reports), false));
+            let now = self.backend.mono();
+            let reports = (Worker::Task(Task::Reports), false);
             self.stopwatch.lap(now, reports, &mut self.files.slow, &self.machine);
         }
     }
@@ -362,7 +366,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         let mut background_ns = 0;
         self.files.take_waited_ns();
         let deferred_count = self.sockets.drained_count();
-        let (mut has_resumed, mut has_full_pass) = (false, false);
+        let mut has_resumed = false;
+        let mut has_full_pass = false;
         for pass in 0..PASSES_MAX {
             // Deferred connections get a pass after that of the new requests. So neither kind can use up the
             // other's limit of response bytes.
@@ -467,7 +472,9 @@ impl<M: Machine, B: Backend> Loop<M, B> {
     /// Polls briefly for work, and returns whether it found any.
     fn spin_until_work(&mut self, until: Mono) -> bool {
         let began = self.backend.mono();
-        let (end, mut now, mut is_found) = (began.after(self.spin.limit).min(until), began, false);
+        let end = began.after(self.spin.limit).min(until);
+        let mut now = began;
+        let mut is_found = false;
         while now < end {
             is_found = self.channels.has_work()
                 || self.inbox.any()

@@ -44,7 +44,8 @@ pub fn examine(
     disk: &dyn Disk,
     wall: Timestamp,
 ) -> Examined {
-    let (mut errors, mut messages) = (Vec::new(), Vec::new());
+    let mut errors = Vec::new();
+    let mut messages = Vec::new();
     let mut image = image(disk, Path::new(&config.node.metadata_log_dir));
     errors.extend(reject_tiered(disk, &config).err().map(|why| why.to_string()));
     let host = "localhost".to_owned();

@@ -54,7 +54,8 @@ type Pool = Workers<QueuedJob>;
 fn start_pool(name: &str, count: usize, nice: i32, cpus: &[usize], disk: &Arc<dyn Disk>) -> io::Result<Pool> {
     let mut pool = Pool::new();
     for _ in 0..count {
-        let (cpus, disk) = (cpus.to_vec(), Arc::clone(disk));
+        let cpus = cpus.to_vec();
+        let disk = Arc::clone(disk);
         pool.spawn(name.to_owned(), move |tasks| {
             sys::thread::set_affinity(&cpus);
             work(tasks, nice, &*disk);
@@ -92,7 +93,8 @@ impl NodePools {
         let cpus_count = if cpus.jobs.is_empty() { cpus_count } else { cpus_count.min(cpus.jobs.len()) };
         // Long jobs get a thread for each CPU, and one more for a job that waits for a disk.
         let start = |suffix: String, count: usize| {
-            let (failover, long) = (format!("jobs-failover{suffix}"), format!("jobs-long{suffix}"));
+            let failover = format!("jobs-failover{suffix}");
+            let long = format!("jobs-long{suffix}");
             io::Result::Ok(SharedPools {
                 failover: start_pool(&failover, 1 + count.div_ceil(4), FILE_NICE, &cpus.jobs, disk)?,
                 long: start_pool(&long, 1 + count.clamp(1, LONG_CPUS_MAX), LONG_NICE, &cpus.jobs, disk)?,
@@ -158,7 +160,8 @@ impl Jobs {
         let dir = dir.and_then(|dir| self.node.dirs.get(usize::from(dir)));
         let in_flight =
             dir.filter(|_| queue == JobQueue::File).map(|(_, activity)| activity.begin(Operation::Job));
-        let (inbox, current) = (Arc::clone(&self.inbox), Arc::clone(&self.epoch));
+        let inbox = Arc::clone(&self.inbox);
+        let current = Arc::clone(&self.epoch);
         let queued = QueuedJob { job, inbox, epoch, current, in_flight };
         let device = dir.and_then(|(device, _)| *device);
         let pools = device.map_or(&self.node.common, |device| &self.node.of_devices[device]);
@@ -303,7 +306,8 @@ mod tests {
         let _closed = gate.write().unwrap();
         let (began, begins) = mpsc::channel();
         let mut run = |queue: JobQueue| {
-            let (gate, began) = (Arc::clone(&gate), began.clone());
+            let gate = Arc::clone(&gate);
+            let began = began.clone();
             let job = move |_: &dyn Disk, _: &mut Scratch| {
                 let _ = began.send(queue);
                 drop(gate.read());

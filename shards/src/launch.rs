@@ -422,7 +422,8 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
         inputs: CoreInputs,
         run: Run<M, B>,
     ) {
-        let (core, setup) = (inputs.core, &self.plan.setup);
+        let core = inputs.core;
+        let setup = &self.plan.setup;
         channels.connect(&self.wiring);
         sys::thread::run_as_soon_as_awake();
         self.closer.close_for_this_thread();
@@ -476,7 +477,8 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
 
     /// Returns a callback that forwards notices, and passes those that concern it to the acceptor.
     fn notify(&self) -> Notify {
-        let (outer, controls) = (self.plan.setup.notify.clone(), self.controls.clone());
+        let outer = self.plan.setup.notify.clone();
+        let controls = self.controls.clone();
         Arc::new(move |core, notice| {
             match &notice {
                 Notice::Listening(on) => {

@@ -20,7 +20,8 @@ fn smallest(read: &dyn Fn(&Path) -> Option<String>) -> u64 {
     let groups = read(Path::new("/proc/self/cgroup")).unwrap_or_default();
     let limits = groups.lines().filter_map(|line| {
         let mut fields = line.splitn(3, ':');
-        let (_, controllers, path) = (fields.next()?, fields.next()?, fields.next()?);
+        let controllers = fields.nth(1)?;
+        let path = fields.next()?;
         let (root, files) = match controllers {
             // The kernel reclaims the page cache from `memory.high` on (systemd's `MemoryHigh=`).
             "" => ("/sys/fs/cgroup", &["memory.max", "memory.high"][..]),

@@ -237,7 +237,8 @@ where
                 std::thread::sleep(RING_TEARDOWN);
             }
             (Err(StartError::Ring(_, why)), _) if plan.setup.runtime.is_none() => {
-                (runtime, fallback) = (Runtime::Epoll, Some(why));
+                runtime = Runtime::Epoll;
+                fallback = Some(why);
             }
             (result, _) => break result?,
         }

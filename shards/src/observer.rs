@@ -43,7 +43,8 @@ impl Observer {
         request: ReportRequest,
         on_report: impl FnOnce(Observation) + Send + 'static,
     ) {
-        let (inbox, query) = (&self.inboxes[core], PendingReport { request, on_report: Box::new(on_report) });
+        let inbox = &self.inboxes[core];
+        let query = PendingReport { request, on_report: Box::new(on_report) };
         // A liveness probe waits for the watchdog's next sample.
         if inbox.is_stuck() && !matches!(query.request, ReportRequest::Alive) {
             inbox.last_reports.respond(query, false);
@@ -139,7 +140,8 @@ impl Observer {
     /// A log message with its fields for each core and log dir. It does not wait for a stuck core.
     #[must_use]
     pub fn activity(&self) -> Vec<(&'static str, Vec<(&'static str, String)>)> {
-        let (identity, now) = (&self.identity, crate::clock::mono());
+        let identity = &self.identity;
+        let now = crate::clock::mono();
         let cores = (0..).zip(self.stats()).map(|(core, stats)| {
             let is_shard = core < identity.shards;
             let mut fields = Vec::new();

@@ -41,7 +41,9 @@ impl Observer {
     /// Blocks for two seconds at most.
     #[must_use]
     pub fn pending_requests(&self) -> Pending {
-        let (mut pending, mut requests, now) = (Pending::default(), Vec::new(), self.now());
+        let mut pending = Pending::default();
+        let mut requests = Vec::new();
+        let now = self.now();
         let reports = self.query_all(self.cores_count(), &ReportRequest::PendingRequests(now));
         for (core, report) in reports.into_iter().enumerate() {
             if let Some(Report::PendingRequests { rows, count }) = report {

@@ -28,7 +28,8 @@ pub fn start(
     let host = Host {
         disk: Arc::clone(&setup.disk),
         charge_read: Arc::new(move |segment: &Path, bytes| {
-            let (now, root) = (clock::mono(), segment.parent().and_then(Path::parent));
+            let now = clock::mono();
+            let root = segment.parent().and_then(Path::parent);
             let dir = identity.get().and_then(|it| it.dirs.iter().find(|dir| root == Some(&dir.path)));
             dir.map_or(Duration::ZERO, |dir| dir.budget.charge(now, Background::Tiering, bytes).since(now))
         }),

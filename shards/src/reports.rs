@@ -86,7 +86,8 @@ impl LastReports {
         let mut last = lock(&self.0);
         match (request, &seen.report) {
             (_, Report::Core(core)) => {
-                (last.core, last.traffic) = (Some(core.clone()), seen.traffic.clone());
+                last.core = Some(core.clone());
+                last.traffic = seen.traffic.clone();
                 last.links.clone_from(&seen.links);
                 last.links.iter_mut().for_each(|(_, link)| link.round_trips = None);
             }

@@ -48,7 +48,9 @@ mod tests {
 
     /// Before how many of 1,000 waits the loop spins, when their lengths repeat.
     fn spins_count(limit_us: u64, waits_us: &[u64]) -> usize {
-        let (mut spin, mut now, mut count) = (Spin::new(Duration::from_micros(limit_us)), Mono(0), 0);
+        let mut spin = Spin::new(Duration::from_micros(limit_us));
+        let mut now = Mono(0);
+        let mut count = 0;
         for &wait_us in waits_us.iter().cycle().take(1000) {
             spin.on_wait(now);
             count += usize::from(spin.should_spin());

@@ -104,7 +104,8 @@ impl<T: Send> Receiver<T> {
 
 impl<T> Drop for Shared<T> {
     fn drop(&mut self) {
-        let (mut head, tail) = (*self.head.0.get_mut(), *self.tail.0.get_mut());
+        let mut head = *self.head.0.get_mut();
+        let tail = *self.tail.0.get_mut();
         while head != tail {
             // SAFETY: both ends are gone, and slots in `head..tail` hold values.
             unsafe { (*self.slot(head)).assume_init_drop() };

@@ -92,7 +92,9 @@ impl Stopwatch {
     }
 
     fn take_sample(&mut self) -> Usage {
-        (self.lapped_ns, self.gaps_ns, self.sampled_at) = (0, 0, self.lap_from);
+        self.lapped_ns = 0;
+        self.gaps_ns = 0;
+        self.sampled_at = self.lap_from;
         std::mem::replace(&mut self.sample, thread::usage())
     }
 

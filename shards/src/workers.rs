@@ -98,7 +98,8 @@ mod tests {
 
     #[test]
     fn each_task_of_several_callers_runs_once_and_all_threads_end() {
-        let (mut workers, done) = (Workers::new(), Arc::new(Mutex::new(Vec::new())));
+        let mut workers = Workers::new();
+        let done = Arc::new(Mutex::new(Vec::new()));
         for done in vec![Arc::clone(&done); 4] {
             let work = move |tasks: Tasks<u32>| tasks.for_each(|task| done.lock().unwrap().push(task));
             workers.spawn("test".to_owned(), work).unwrap();
@@ -116,7 +117,8 @@ mod tests {
 
     #[test]
     fn dropping_the_workers_waits_until_queued_tasks_have_run_in_order() {
-        let (mut workers, done) = (Workers::new(), Arc::new(Mutex::new(Vec::new())));
+        let mut workers = Workers::new();
+        let done = Arc::new(Mutex::new(Vec::new()));
         (0..5).for_each(|task| workers.put_or_drop(task, 3));
         workers.put(9);
         let of_thread = Arc::clone(&done);

@@ -233,7 +233,8 @@ fn second_stop_request_forces_a_stuck_shutdown() {
 
 #[test]
 fn a_node_can_be_started_and_dropped_many_times() {
-    let (before, backends) = (descriptors(), backends());
+    let before = descriptors();
+    let backends = backends();
     for _ in 0..10 {
         // A glommio executor leaks a descriptor. That is harmless in production, where each core has one
         // executor until the process exits.

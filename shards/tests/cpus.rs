@@ -29,7 +29,8 @@ unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         if IS_COUNTING.load(Relaxed) {
             OWN.set(OWN.get() + layout.size());
-            let (mut name, mut mask) = ([0u8; 16], [0u64; 128]);
+            let mut name = [0u8; 16];
+            let mut mask = [0u64; 128];
             // SAFETY: the kernel writes at most 16 bytes of the name, and the given size of the mask.
             unsafe {
                 libc::prctl(libc::PR_GET_NAME, name.as_mut_ptr());
@@ -70,10 +71,12 @@ fn only_shards_and_the_quorum_run_on_their_cpus_if_one_is_free() {
     let _alone = ONE_TEST.lock().unwrap_or_else(PoisonError::into_inner);
     let usable = allowed("self").expect("the kernel reports the affinity");
     // The shard and the quorum share a CPU, so that two are enough.
-    let (taken, free) = (usable[0], usable[usable.len() - 1]);
+    let taken = usable[0];
+    let free = usable[usable.len() - 1];
     for runtime in runtimes() {
         let node = start(runtime, 1, |setup| {
-            (setup.pinned, setup.quorum_cpus) = (vec![taken], vec![taken]);
+            setup.pinned = vec![taken];
+            setup.quorum_cpus = vec![taken];
             setup.others = vec![taken, free];
         });
         let others = "acceptor compute-0 compute-1 files-0 files-1 file-0 jobs-long jobs-failover close";
@@ -94,7 +97,8 @@ fn thread_affinity_matches_the_cpu_layout() {
     let _alone = ONE_TEST.lock().unwrap_or_else(PoisonError::into_inner);
     let usable = allowed("self").expect("the kernel reports the affinity");
     // On a host with a single CPU, `one` and `other` are the same CPU.
-    let (one, other) = (usable[0], usable[usable.len() - 1]);
+    let one = usable[0];
+    let other = usable[usable.len() - 1];
     for runtime in runtimes() {
         let node = start(runtime, 2, |setup| {
             setup.pinned = vec![other, one];
@@ -125,14 +129,16 @@ fn thread_affinity_matches_the_cpu_layout() {
 fn io_uring_workers_do_not_run_on_the_cpu_of_their_pinned_shard() {
     let _alone = ONE_TEST.lock().unwrap_or_else(PoisonError::into_inner);
     let usable = allowed("self").expect("the kernel reports the affinity");
-    let (taken, other) = (usable[0], usable[usable.len() - 1]);
+    let taken = usable[0];
+    let other = usable[usable.len() - 1];
     if !has_ring() {
         return;
     }
     // `other` is a free CPU, and then the quorum's.
     for quorum in [taken, other] {
         let node = start(Runtime::Ring, 1, |setup| {
-            (setup.pinned, setup.quorum_cpus) = (vec![taken], vec![quorum]);
+            setup.pinned = vec![taken];
+            setup.quorum_cpus = vec![quorum];
             setup.others = vec![quorum, other];
         });
         let mut client = node.connect();

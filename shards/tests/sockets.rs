@@ -175,7 +175,9 @@ fn connections_max_idle_ms_closes_only_idle_connections() {
 /// Returns `None` if the machine paused the test for so long that the busy connection was idle too.
 fn check_idle_timeout(node: &RunningShards, timeout: Duration) -> Option<()> {
     let mut sent_at = Instant::now();
-    let (mut idle, mut waiting, mut busy) = (node.connect(), node.connect(), node.connect());
+    let mut idle = node.connect();
+    let mut waiting = node.connect();
+    let mut busy = node.connect();
     idle.send(b'E', b"x");
     // A pending request doubles the idle timeout.
     waiting.send(b'T', &(timeout.as_millis() as u32 * 3 / 2).to_be_bytes());
@@ -200,7 +202,8 @@ fn check_idle_timeout(node: &RunningShards, timeout: Duration) -> Option<()> {
 fn a_listener_pauses_at_max_connections() {
     for runtime in runtimes() {
         let node = start(runtime, 2, |setup| setup.connections.connections_max = 2);
-        let (mut first, mut second) = (node.connect(), node.connect());
+        let mut first = node.connect();
+        let mut second = node.connect();
         first.call(b'E', b"x");
         second.call(b'E', b"x");
         let mut third = node.connect();
@@ -268,7 +271,8 @@ fn inter_broker_connection_at_max_connections_evicts_the_longest_idle_client() {
             setup.inter_broker = Some(ListenerId(1));
             setup.connections.connections_max = 2;
         });
-        let (mut oldest, mut newer) = (node.connect(), node.connect());
+        let mut oldest = node.connect();
+        let mut newer = node.connect();
         oldest.call(b'E', b"x");
         std::thread::sleep(Duration::from_millis(20));
         newer.call(b'E', b"x");
@@ -334,7 +338,8 @@ fn max_connection_creation_rate_delays_connections() {
 #[test]
 fn a_forced_stop_closes_the_ports_although_a_core_hangs() {
     let node = start(runtimes()[0], 2, |_| {});
-    let (mut blocker, closed) = (node.connect(), GATE.close());
+    let mut blocker = node.connect();
+    let closed = GATE.close();
     blocker.send(b'X', b"");
     eventually("the core is blocked", || GATE.is_waited_at.load(std::sync::atomic::Ordering::Acquire));
     (0..2).for_each(|_| node.running.stopper().request());

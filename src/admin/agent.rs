@@ -65,7 +65,8 @@ impl Agent {
             let _context = runtime.enter();
             (listen(operator)?, listen(probes)?)
         };
-        let (for_operator, for_probes) = (Arc::clone(&agent), Arc::clone(&agent));
+        let for_operator = Arc::clone(&agent);
+        let for_probes = Arc::clone(&agent);
         std::thread::Builder::new().name("agent".into()).spawn(move || {
             let tasks = tokio::task::LocalSet::new();
             tasks.spawn_local(async move {

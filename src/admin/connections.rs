@@ -56,7 +56,9 @@ pub async fn accept(
             }
         };
         let has_request = Rc::new(Cell::new(false));
-        let (route, tls, calls) = (route.clone(), tls.clone(), has_request.clone());
+        let route = route.clone();
+        let tls = tls.clone();
+        let calls = has_request.clone();
         let task = tokio::task::spawn_local(async move {
             let served = serve(socket, client, tls.as_deref(), &*route, &calls);
             let _ = tokio::time::timeout(REQUEST_TIMEOUT, served).await;

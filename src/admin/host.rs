@@ -34,7 +34,9 @@ async fn collect(path: &Path, timeout: Duration) -> String {
 }
 
 async fn read(path: &Path) -> io::Result<String> {
-    let (stream, mut bytes, mut buffer) = (UnixStream::connect(path).await?, Vec::new(), vec![0; 16 << 10]);
+    let stream = UnixStream::connect(path).await?;
+    let mut bytes = Vec::new();
+    let mut buffer = vec![0; 16 << 10];
     while bytes.len() <= SIZE_BYTES_MAX {
         stream.readable().await?;
         match stream.try_read(&mut buffer) {

@@ -57,7 +57,8 @@ pub fn start(
     cluster: &str,
     observer: Observer,
 ) -> (Lifecycle, Receiver<String>) {
-    let (lifecycle, (url_sender, console_url)) = (Lifecycle::starting(), channel());
+    let lifecycle = Lifecycle::starting();
+    let (url_sender, console_url) = channel();
     let Config { listeners, java, lag_series_max, console, console_view: view } = config;
     if listeners.is_empty() && !java.names_port() {
         return (lifecycle, console_url);

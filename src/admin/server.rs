@@ -109,7 +109,9 @@ impl Endpoint {
     }
 
     pub fn of_agent(address: &str, agent: java::Http) -> Self {
-        let (keys, address, tls) = (agent.keys(), address.to_owned(), agent.tls.clone());
+        let keys = agent.keys();
+        let address = address.to_owned();
+        let tls = agent.tls.clone();
         let config = Listener { keys, address, tls: None, users: Default::default(), has_jolokia: false };
         Self { agent: Some(agent), ..Self::new(config, tls, None) }
     }
@@ -205,7 +207,8 @@ impl Server {
         jmx: Option<Jmx>,
     ) -> std::io::Result<()> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let (plane, tasks) = (Rc::new(self), tokio::task::LocalSet::new());
+        let plane = Rc::new(self);
+        let tasks = tokio::task::LocalSet::new();
         runtime.block_on(async {
             for (listener, endpoint) in endpoints {
                 let listener = tokio::net::TcpListener::from_std(listener)?;

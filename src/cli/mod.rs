@@ -112,7 +112,8 @@ fn parse_script(name: &str, words: &[String]) -> Result<Command, Exit> {
 }
 
 fn parse_development(words: &[String]) -> Result<Command, Exit> {
-    let (mut args, mut options) = (Reader::new(start::HELP, words), StartOptions::default());
+    let mut args = Reader::new(start::HELP, words);
+    let mut options = StartOptions::default();
     while let Some(word) = args.next() {
         if args::is_help(word) {
             return Err(Exit::Help(help::overview()));

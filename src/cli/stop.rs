@@ -48,7 +48,8 @@ pub struct StopFilter {
 }
 
 pub fn parse(words: &[String]) -> Result<StopFilter, Exit> {
-    let (mut args, mut wanted) = (Reader::new(HELP, words), StopFilter::default());
+    let mut args = Reader::new(HELP, words);
+    let mut wanted = StopFilter::default();
     while args.next().is_some() {
         match args.name() {
             "--node-id" => wanted.node_id = Some(args.script_value()?),
@@ -137,7 +138,8 @@ fn start_time(pid: i32) -> Option<u64> {
 fn start_time_in(stat: &str) -> Option<u64> {
     // The name is in parentheses, and may contain any character.
     let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
-    let (state, thread_count) = (fields[0], *fields.get(17)?);
+    let state = fields[0];
+    let thread_count = *fields.get(17)?;
     if matches!((state, thread_count), ("Z" | "X", "0" | "1")) {
         return None;
     }
@@ -297,7 +299,8 @@ mod tests {
             called: Some(Path::new("/opt/kafka/bin").join(script)),
             folder: "/".into(),
         };
-        let (node, script) = (program(999, "kafka-server-start"), program(0, "kafka-server-stop"));
+        let node = program(999, "kafka-server-start");
+        let script = program(0, "kafka-server-stop");
         assert!(script.may_stop(&node) && program(999, "corelog").may_stop(&node));
         assert!(!program(0, "corelog").may_stop(&node) && !program(7, "kafka-server-stop").may_stop(&node));
         let contained = Program { root: Some((3, 4)), ..node.clone() };

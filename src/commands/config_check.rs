@@ -28,7 +28,9 @@ pub struct Options {
 
 /// Parses the arguments after `config`.
 pub fn parse(words: &[String]) -> Result<Options, Exit> {
-    let (mut args, mut operands, mut overrides) = (Reader::new(HELP, words), Vec::new(), Vec::new());
+    let mut args = Reader::new(HELP, words);
+    let mut operands = Vec::new();
+    let mut overrides = Vec::new();
     while let Some(word) = args.next() {
         match word {
             "--help" | "-h" => return Err(Exit::Help(HELP.into())),

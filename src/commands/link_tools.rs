@@ -55,7 +55,8 @@ pub fn run(dir: &str) -> u8 {
 
 /// Returns the links that were created, one per line, and the exit code.
 fn create_links(target: &Path, dir: &Path) -> (String, u8) {
-    let (mut created, mut code) = (String::new(), 0);
+    let mut created = String::new();
+    let mut code = 0;
     for script in scripts().flat_map(|script| [script, script.trim_end_matches(".sh")]) {
         let link = dir.join(script);
         match create_link(target, &link) {

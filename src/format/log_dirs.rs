@@ -38,7 +38,8 @@ impl LogDirs {
         rng: &mut Rng,
         now: Timestamp,
     ) -> Result<LogDirs, String> {
-        let (all, mut lost_count) = (paths, 0);
+        let all = paths;
+        let mut lost_count = 0;
         // A node cannot start without the metadata log dir and at least one log dir for partitions.
         let mut is_lost = |path: &Path, error: &io::Error| {
             let is_spare = path != Path::new(&node.metadata_log_dir) && lost_count + 1 < node.log_dirs.len();
@@ -67,7 +68,8 @@ impl LogDirs {
             ));
         };
         let boot = os::boot_id();
-        let (mut dirs, mut notes) = (Vec::new(), Vec::new());
+        let mut dirs = Vec::new();
+        let mut notes = Vec::new();
         for (path, meta) in paths.iter().zip(found) {
             let Some(mut meta) = meta else {
                 return Err(format!(

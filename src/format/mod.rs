@@ -125,7 +125,8 @@ impl Plan {
 
     /// Formats the directories, and prints progress to `out`.
     pub fn run(&self, rng: &mut Rng, now: Timestamp, out: &mut dyn Write) -> Result<(), String> {
-        let (mut formatted, mut empty) = (Vec::new(), Vec::new());
+        let mut formatted = Vec::new();
+        let mut empty = Vec::new();
         for dir in &self.dirs {
             match MetaProperties::read(dir) {
                 Ok(Some(meta)) => formatted.push((dir, meta)),
@@ -246,7 +247,8 @@ fn parse_levels(features: &[String]) -> Result<BTreeMap<String, i16>, String> {
     for text in features {
         let cannot = |why: &str| format!("Can't parse feature=level string {text}: {why}");
         let (name, level) = text.split_once('=').ok_or_else(|| cannot("equals sign not found."))?;
-        let (name, level) = (name.trim(), level.trim());
+        let name = name.trim();
+        let level = level.trim();
         let parsed = level.parse().map_err(|_| cannot(&format!("unable to parse {level} as a short.")))?;
         if name != METADATA_VERSION && feature(name).is_none() {
             let mut known: Vec<_> =

@@ -97,7 +97,8 @@ fn joined(domain: &str, mut keys: Vec<(&str, Cow<'_, str>)>, order: KeyOrder) ->
 /// Splits a name at the commas outside quotes. Values keep their quotes.
 pub fn parse(name: &str) -> (&str, Vec<(&str, &str)>) {
     let (domain, keys) = name.split_once(':').unwrap_or((name, ""));
-    let (mut is_quoted, mut is_escaped) = (false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     let keys = keys.split(|c| {
         is_quoted ^= c == '"' && !is_escaped;
         is_escaped = is_quoted && c == '\\' && !is_escaped;
@@ -140,17 +141,21 @@ fn globs(text: &str) -> Vec<Glob> {
 
 fn is_like(globs: &[Glob], text: &str) -> bool {
     let text = text.as_bytes();
-    let (mut g, mut t, mut star) = (0, 0, None);
+    let mut g = 0;
+    let mut t = 0;
+    let mut star = None;
     while t < text.len() {
         if globs.get(g) == Some(&Glob::AnyMany) {
             star = Some((g, t));
             g += 1;
         } else if globs.get(g).is_some_and(|glob| [Glob::AnyOne, Glob::Literal(text[t])].contains(glob)) {
-            (g, t) = (g + 1, t + 1);
+            g = g + 1;
+            t = t + 1;
         } else if let Some((at, from)) = star {
             // Backtrack: the last star takes one more byte.
             star = Some((at, from + 1));
-            (g, t) = (at + 1, from + 1);
+            g = at + 1;
+            t = from + 1;
         } else {
             return false;
         }

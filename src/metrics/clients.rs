@@ -29,7 +29,8 @@ pub fn write(clients: &[ClientReport], families: &mut Families) {
     let own: Vec<String> = TABLE.iter().flat_map(names::of).collect();
     let own: HashSet<&str> = own.iter().map(|name| first_word(name)).chain(RESERVED_PREFIXES).collect();
     // Series are deduplicated by hash, since there may be a hundred thousand.
-    let (hasher, mut seen) = (RandomState::new(), HashSet::new());
+    let hasher = RandomState::new();
+    let mut seen = HashSet::new();
     let mut bytes_left = TEXT_SIZE_MAX;
     // The node may not have noticed a client's lost connection yet, so the latest push wins.
     let mut clients: Vec<&ClientReport> = clients.iter().collect();

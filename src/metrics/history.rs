@@ -85,7 +85,8 @@ impl History {
     /// evenly spread since the node's start.
     pub fn counts_before(&self, metric: &Metric, view: &View, age: Duration) -> Baseline {
         let mut before = self.values_before(metric, view, age);
-        let (uptime, then) = (view.uptime(), before.since.duration_since(view.facts.started));
+        let uptime = view.uptime();
+        let then = before.since.duration_since(view.facts.started);
         let wanted = uptime.saturating_sub(age);
         if wanted < then {
             let share = wanted.div_duration_f64(then);
@@ -175,7 +176,8 @@ mod tests {
             latency: Default::default(),
             slow_request_ms: 100,
         };
-        let (traffic, loop_) = (Vec::new(), shards::Snapshot::default());
+        let traffic = Vec::new();
+        let loop_ = shards::Snapshot::default();
         View {
             is_recovering: false,
             tls: Vec::new(),
@@ -219,7 +221,8 @@ mod tests {
 
     #[test]
     fn rates_are_not_measured_against_a_view_of_a_moment_ago() {
-        let (mut history, minute) = (History::default(), Duration::from_secs(60));
+        let mut history = History::default();
+        let minute = Duration::from_secs(60);
         let facts = facts(Instant::now() - minute);
         history.keep(view(&facts, Duration::ZERO, 0));
         history.keep(view(&facts, minute, 0));
@@ -253,7 +256,8 @@ mod tests {
 
     #[test]
     fn drop_rate_excludes_earlier_producer_evictions() {
-        let (facts, minute) = (facts(Instant::now()), Duration::from_secs(60));
+        let facts = facts(Instant::now());
+        let minute = Duration::from_secs(60);
         let mut history = History::default();
         history.keep(view(&facts, minute, 1_000));
         let now = view(&facts, 2 * minute, 1_060);

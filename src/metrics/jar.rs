@@ -26,7 +26,8 @@ pub struct Jar<'a> {
 
 impl<'a> Jar<'a> {
     pub fn open(path: &'a str) -> Self {
-        let (path, mut bytes) = (Path::new(path), Vec::new());
+        let path = Path::new(path);
+        let mut bytes = Vec::new();
         // Opening a pipe would block.
         if path.is_file() {
             let _ = std::fs::File::open(path).and_then(|it| it.take(JAR_SIZE_MAX).read_to_end(&mut bytes));
@@ -121,7 +122,8 @@ pub mod tests {
 
     /// A zip archive with these names and texts, deflated.
     pub fn archive(entries: &[(&str, &str)]) -> Vec<u8> {
-        let (mut bytes, mut directory) = (Vec::new(), Vec::new());
+        let mut bytes = Vec::new();
+        let mut directory = Vec::new();
         let word = |number: usize| (number as u32).to_le_bytes();
         for (name, text) in entries {
             let mut member = Vec::new();
@@ -130,7 +132,8 @@ pub mod tests {
             let method = b"\x14\0\0\0\x08\0\0\0\0\0";
             let common =
                 [method, &trailer[..4], &word(data.len()), &trailer[4..], &word(name.len())].concat();
-            let (name, start) = (name.as_bytes(), word(bytes.len()));
+            let name = name.as_bytes();
+            let start = word(bytes.len());
             directory.extend([DIRECTORY_ENTRY, &[0; 2], &common, &[0; 10], &start, name].concat());
             bytes.extend([b"PK\x03\x04", &common[..], name, data].concat());
         }

@@ -553,7 +553,8 @@ mod tests {
     /// Pattern matching blocks all other HTTP requests, so its input must be bounded.
     #[test]
     fn oversized_patterns_and_attribute_lists_are_rejected() {
-        let (long, many) = (format!("*:*{}", ",*".repeat(500)), "a,".repeat(101));
+        let long = format!("*:*{}", ",*".repeat(500));
+        let many = "a,".repeat(101);
         let all: Vec<&str> = many.split(',').collect();
         for request in [
             json!({ "type": "read", "mbean": long }),

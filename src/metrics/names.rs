@@ -13,7 +13,8 @@ pub fn of(metric: &Metric) -> Vec<String> {
     }
     let (domain, keys) = parts_of(metric.bean);
     let key = |wanted: &str| keys.clone().find(|(key, _)| *key == wanted).map(|(_, value)| value);
-    let (of_type, name) = (key("type").unwrap_or_default(), key("name"));
+    let of_type = key("type").unwrap_or_default();
+    let name = key("name");
     let Some(name) = name else {
         // The exporter's rules for these types drop the dashes.
         let of_type = match of_type {

@@ -36,7 +36,8 @@ pub fn text(view: &View, history: &History) -> String {
 
 /// Adds a metric's series under the JMX exporter's names.
 pub fn write(metric: &Metric, view: &View, history: &History, families: &mut Families) {
-    let (names, labels) = (names::of(metric), names::labels(metric));
+    let names = names::of(metric);
+    let labels = names::labels(metric);
     let totals = names.first().filter(|_| metric.is_histogram()).map(|name| format!("{name}_count_total"));
     let totals = totals.map(|name| families.index(name, "counter", COUNT_HELP));
     let indexes: Vec<usize> =

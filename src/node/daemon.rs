@@ -28,7 +28,8 @@ pub fn start(
     let (mut socket, other_end) = UnixStream::pair()?;
     socket.set_read_timeout(Some(timeout))?;
     let out = out.map_or_else(|| other_end.as_fd().try_clone_to_owned(), |file| Ok(file.into()))?;
-    let (mut args, mut command) = (std::env::args_os(), Command::new(std::env::current_exe()?));
+    let mut args = std::env::args_os();
+    let mut command = Command::new(std::env::current_exe()?);
     command.arg0(args.next().unwrap_or_default()).args(args.filter(|arg| arg != "-daemon"));
     command.env(VARIABLE, "true").stdin(OwnedFd::from(other_end)).stdout(out.try_clone()?).stderr(out);
     prepare(&mut command);

@@ -55,7 +55,9 @@ fn cluster_of(remote: &RemoteLogConfig) -> Option<String> {
     let security = Security::from_properties(&properties).ok()?;
     let (sender, ids) = channel();
     for server in remote.other_servers.iter().take(SERVERS_COUNT_MAX) {
-        let (server, sender, security) = (server.clone(), sender.clone(), security.clone());
+        let server = server.clone();
+        let sender = sender.clone();
+        let security = security.clone();
         // A name lookup has no timeout of its own.
         let _ = std::thread::Builder::new().spawn(move || {
             let mut connection = Connection::connect_with(&server, "corelog", TIMEOUT, &security).ok()?;

@@ -192,7 +192,8 @@ mod tests {
             ("start -daemon a --override b=c", "start -daemon --override b=c a"),
             ("start --override a a --log-level=warn", "start --override a --log-level=warn a"),
         ] {
-            let (renamed, mut expected) = (like_kafkas(words(given), "a"), words(expected));
+            let renamed = like_kafkas(words(given), "a");
+            let mut expected = words(expected);
             expected.insert(1, PROCESS_ARGUMENT.into());
             assert_eq!(renamed, expected);
             assert_eq!(like_kafkas(renamed.clone(), "a"), renamed);

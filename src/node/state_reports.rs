@@ -19,11 +19,13 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 pub fn start(observer: &Observer, lifecycle: &Lifecycle, facts: Facts) {
     let Some(path) = std::env::var_os("CORELOG_STATE_SOCKET") else { return };
-    let (observer, lifecycle) = (observer.clone(), lifecycle.clone());
+    let observer = observer.clone();
+    let lifecycle = lifecycle.clone();
     let mut contact = None;
     let mut report = move |socket: UnixDatagram| loop {
         // The state comes first, so that the metadata is at least as new.
-        let (state, (sender, receiver)) = (lifecycle.state(), channel());
+        let state = lifecycle.state();
+        let (sender, receiver) = channel();
         let quorum = observer.cores_count() - 1;
         observer.request_report(quorum, ReportRequest::Core, move |seen| drop(sender.send(seen.report)));
         if let Ok(Report::Core(report)) = receiver.recv() {

@@ -97,7 +97,8 @@ impl Host {
             Subject::Cluster => log::debug("a request of a built-in client failed", &[("why", &text)]),
         });
         for service in self.pending.drain(..) {
-            let (name, (sender, stop)) = (service.name(), channel());
+            let name = service.name();
+            let (sender, stop) = channel();
             let context = Context { observer: self.observer.clone(), facts: Arc::clone(&self.facts), stop };
             set_health(name, false);
             match std::thread::Builder::new().name(name.into()).spawn(move || run(service, &context)) {
@@ -137,7 +138,8 @@ fn run(mut service: Box<dyn Service>, context: &Context) {
     if service.is_enabled_at_start() {
         log::info("starting service", &[("service", &name)]);
     }
-    let (mut delay, mut retry) = (Duration::ZERO, None);
+    let mut delay = Duration::ZERO;
+    let mut retry = None;
     while context.sleep(delay) {
         let result = service.run_round(context);
         // A round that the shutdown has interrupted is not a failure.

@@ -86,7 +86,8 @@ pub fn read_override(args: &mut Reader<'_>) -> Result<(String, String), Exit> {
 /// Returns the config file and the options.
 pub fn parse(words: &[String], is_script: bool) -> Result<(String, StartOptions), Exit> {
     let mut args = Reader::new(HELP, words);
-    let (mut file, mut options) = (None, StartOptions { is_script, ..StartOptions::default() });
+    let mut file = None;
+    let mut options = StartOptions { is_script, ..StartOptions::default() };
     while let Some(word) = args.next() {
         match word {
             "-daemon" => options.is_daemon = true,

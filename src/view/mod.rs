@@ -224,7 +224,8 @@ impl View {
         parts: Parts,
         before: Option<&View>,
     ) -> Result<View, Unresponsive> {
-        let (at, process) = (Instant::now(), Process::read());
+        let at = Instant::now();
+        let process = Process::read();
         let seen =
             query_all(observer, (0..observer.cores_count()).map(|core| (core, ReportRequest::Core))).await?;
         let mut cores = Vec::new();
@@ -233,7 +234,8 @@ impl View {
             let busy = process.busy_of(number, observer.cores_count());
             let (since, had) =
                 before.map_or((facts.started, Duration::ZERO), |view| (view.at, view.cores[number].busy));
-            let (time, busy_time) = (at.duration_since(since), busy.saturating_sub(had));
+            let time = at.duration_since(since);
+            let busy_time = busy.saturating_sub(had);
             let idle = 1.0 - (busy_time.as_secs_f64() / time.as_secs_f64().max(1e-3)).min(1.0);
             let rate = |count: &dyn Fn(&CoreReport) -> u64| {
                 let had = before.map_or(0, |view| count(&view.cores[number].report));
@@ -318,7 +320,8 @@ impl View {
             view.walk(observer, shards.clone().map(|core| (core, ReportRequest::Topics(0))).collect())
                 .await?;
             // A broker with a replica keeps a topic's zeros, which `increase()` needs.
-            let (id, zeros) = (BrokerId(view.facts.node_id), TopicCounts::default());
+            let id = BrokerId(view.facts.node_id);
+            let zeros = TopicCounts::default();
             let is_own = |it: &Arc<Topic>| it.partitions.values().any(|it| it.replicas.contains(&id));
             view.topics.retain(|name, it| *it != zeros || view.image.topic_named(name).is_some_and(is_own));
         }

@@ -161,7 +161,9 @@ impl Checker {
         self.position += u64::from(header.size);
         self.next = header.last.plus(1);
         self.is_first = false;
-        (self.filled, self.wanted, self.body) = (0, FORMAT_BYTES, None);
+        self.filled = 0;
+        self.wanted = FORMAT_BYTES;
+        self.body = None;
         Ok(())
     }
 
@@ -208,7 +210,9 @@ mod tests {
 
     /// Batches of one to four records each, from offset 10 on, and where each begins.
     fn batches() -> (Vec<u8>, Vec<usize>) {
-        let (mut bytes, mut starts, mut offset) = (Vec::new(), Vec::new(), 10);
+        let mut bytes = Vec::new();
+        let mut starts = Vec::new();
+        let mut offset = 10;
         for count in 1..=4 {
             starts.push(bytes.len());
             let mut batch = BatchBuilder::new(Offset(offset));

@@ -83,8 +83,12 @@ fn java_date(now: Timestamp) -> String {
     const MONTHS: [&str; 12] =
         ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
     let time = DateTime::from_timestamp_millis(now.0).unwrap_or_default();
-    let (weekday, month, day) = (time.weekday(), MONTHS[time.month0() as usize], time.day());
-    let (hour, minute, second) = (time.hour(), time.minute(), time.second());
+    let weekday = time.weekday();
+    let month = MONTHS[time.month0() as usize];
+    let day = time.day();
+    let hour = time.hour();
+    let minute = time.minute();
+    let second = time.second();
     format!("{weekday} {month} {day:02} {hour:02}:{minute:02}:{second:02} UTC {}", time.year())
 }
 

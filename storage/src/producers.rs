@@ -203,7 +203,8 @@ pub struct Sequences {
 
 impl From<&BatchInfo> for Sequences {
     fn from(info: &BatchInfo) -> Self {
-        let (first, last) = (info.base_sequence, info.last_sequence());
+        let first = info.base_sequence;
+        let last = info.last_sequence();
         Self { producer_id: info.producer_id, epoch: info.producer_epoch, first, last }
     }
 }

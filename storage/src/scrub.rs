@@ -71,7 +71,8 @@ impl Progress {
         let (completed_at, cursor) = match numbers[..] {
             [completed_at] => (completed_at, None),
             [completed_at, next, end, position, size] => {
-                let (position, segment_size) = (position.try_into().ok()?, size.try_into().ok()?);
+                let position = position.try_into().ok()?;
+                let segment_size = size.try_into().ok()?;
                 (completed_at, Some(Cursor { next: Offset(next), end: Offset(end), position, segment_size }))
             }
             _ => return None,

@@ -13,7 +13,8 @@ pub fn find_record(bytes: &[u8], fits: impl Fn(Offset, Timestamp) -> bool) -> Op
     match MixedBatch::parse(bytes).ok()? {
         MixedBatch::V2(batch) => find_in_batch(&batch, fits),
         MixedBatch::Old(message) => {
-            let (mut scratch, mut buffer) = (Scratch::default(), Vec::new());
+            let mut scratch = Scratch::default();
+            let mut buffer = Vec::new();
             let mut records = message.records(DECOMPRESSED_BYTES_MAX, &mut scratch, &mut buffer).ok()?;
             records.find_map(|record| {
                 let candidate = (record.offset, record.timestamp);

@@ -158,7 +158,8 @@ impl Segment {
 
     /// Marks all written batches as unchecked.
     pub fn forget_checks(&mut self) {
-        (self.appended_from, self.checked) = (self.written.size, 0..0);
+        self.appended_from = self.written.size;
+        self.checked = 0..0;
     }
 
     /// The offset index's file.
@@ -196,7 +197,8 @@ impl Segment {
     pub fn move_to(&mut self, dir: &Path, copy: u32) {
         self.set_gone();
         self.name_log(names::segment_path(dir, self.base, names::LOG));
-        (self.index_file, self.timeindex_file) = (None, None);
+        self.index_file = None;
+        self.timeindex_file = None;
         self.copy = copy;
         self.forget_checks();
         self.allocated = u64::from(self.written.size);

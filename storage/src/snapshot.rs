@@ -63,7 +63,8 @@ fn decode_entry(bytes: &[u8; ENTRY_BYTES]) -> (ProducerId, ProducerEntry) {
     let int = |at: usize| i32::from_be_bytes(bytes[at..at + 4].try_into().expect("four bytes of an entry"));
     let long = |at: usize| i64::from_be_bytes(bytes[at..at + 8].try_into().expect("eight bytes of an entry"));
     let timestamp = Timestamp(long(26));
-    let (last_offset, offset_delta) = (long(14), int(22));
+    let last_offset = long(14);
+    let offset_delta = int(22);
     let seen =
         BatchMetadata { last_sequence: int(10), last_offset: Offset(last_offset), offset_delta, timestamp };
     // Drop the last batch if its offset or offset delta is out of range: it would break sequence arithmetic.

@@ -18,9 +18,12 @@ fn resident_bytes() -> i64 {
 #[test]
 fn a_remote_segment_takes_at_most_300_bytes() {
     let count: i64 = std::env::var("REMOTE_SEGMENTS").map_or(100_000, |text| text.parse().unwrap());
-    let (mut rng, mut log, before) = (Rng::new(1), RemoteLog::default(), resident_bytes());
+    let mut rng = Rng::new(1);
+    let mut log = RemoteLog::default();
+    let before = resident_bytes();
     for number in 0..count {
-        let (mut id, base) = (Uuid::ZERO, Offset(number * 100));
+        let mut id = Uuid::ZERO;
+        let base = Offset(number * 100);
         rng.fill(&mut id.0);
         // Every tenth segment spans a change of leader, and each has custom metadata, as Aiven's size field.
         let starts = (0..=i64::from(number % 10 == 9)).map(|nth| EpochStart {

@@ -57,7 +57,8 @@ fn paths(rest: &str) -> Vec<String> {
     if !group.starts_with('{') {
         return Vec::from_iter((!head.is_empty()).then(|| head.to_owned()));
     }
-    let (mut found, mut depth) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut depth = 0;
     for (at, c) in group.char_indices() {
         depth += i32::from(c == '{') - i32::from(c == '}');
         match (c, depth) {
@@ -150,7 +151,8 @@ fn an_upward_import_is_found_in_each_form() {
 
 #[test]
 fn src_has_few_loose_files_and_no_large_folder() {
-    let (mut loose, mut folders) = (Vec::new(), BTreeMap::<String, usize>::new());
+    let mut loose = Vec::new();
+    let mut folders = BTreeMap::<String, usize>::new();
     for (path, text) in sources("src/") {
         match path.split_once('/') {
             Some((folder, _)) => *folders.entry(folder.into()).or_default() += text.lines().count(),

@@ -32,7 +32,8 @@ console embeds. `tests/tidy/notices.rs` generates this page.
 
 #[test]
 fn third_party_notices_name_every_linked_crate() {
-    let (page, path) = (page(), root().join(PAGE));
+    let page = page();
+    let path = root().join(PAGE);
     if std::env::var_os("UPDATE_EXPECT").is_some() {
         std::fs::write(&path, &page).expect("the repository is writable");
     }

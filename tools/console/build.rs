@@ -22,7 +22,8 @@ const TOP_EXTENSIONS: [&str; 4] = ["html", "css", "svg", "png"];
 
 fn main() -> std::io::Result<()> {
     let folder = |variable| PathBuf::from(std::env::var_os(variable).expect("cargo sets it"));
-    let (web, docs) = (Path::new("web"), Path::new("../../docs"));
+    let web = Path::new("web");
+    let docs = Path::new("../../docs");
     let mut files = entries(web);
     files.retain(|path| TOP_EXTENSIONS.contains(&extension(path)));
     files.iter().for_each(|path| watch(path));
@@ -30,13 +31,15 @@ fn main() -> std::io::Result<()> {
         watch(&path);
         walk(&path, &mut files);
     }
-    let (mut table, mut text) = (String::from("&[\n"), String::new());
+    let mut table = String::from("&[\n");
+    let mut text = String::new();
     let mut add = |name: &str, path: &Path| {
         let Some((_, content_type)) = CONTENT_TYPES.iter().find(|(known, _)| *known == extension(path))
         else {
             return Ok(Vec::new());
         };
-        let (bytes, mut hasher) = (std::fs::read(path)?, DefaultHasher::new());
+        let bytes = std::fs::read(path)?;
+        let mut hasher = DefaultHasher::new();
         hasher.write(&bytes);
         let etag = format!("\"{:016x}\"", hasher.finish());
         let _ = writeln!(

@@ -15,7 +15,8 @@ use std::time::Duration;
 /// The exit code, standard output and standard error.
 pub fn run_line(name: &str, args: &str) -> (u8, String, String) {
     let args: Vec<String> = args.split(' ').map(str::to_owned).collect();
-    let (mut out, mut err) = (Vec::new(), Vec::new());
+    let mut out = Vec::new();
+    let mut err = Vec::new();
     let mut streams = Streams { input: &mut &[][..], out: &mut out, err: &mut err };
     let code = run(find(name).unwrap(), &args, &mut streams);
     (code, String::from_utf8(out).unwrap(), String::from_utf8(err).unwrap())

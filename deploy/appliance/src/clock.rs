@@ -49,7 +49,8 @@ impl Clock {
         config: &Config,
         network: &mut Network,
     ) -> Result<Clock, String> {
-        let (last, has_server) = (LastRun::read(&disks), network.has_time_server());
+        let last = LastRun::read(&disks);
+        let has_server = network.has_time_server();
         let mut time = TrustedTime::new(last, hardware, read().uptime, has_server, config.clock_hold_seconds);
         let mut survey = Survey::default();
         if has_server && time.doubts(read()) {
@@ -96,7 +97,8 @@ impl Clock {
         let now = Instant::now();
         self.survey.poll(&mut self.time);
         if update(&mut self.time) {
-            (self.record_at, self.report_at) = (now, now);
+            self.record_at = now;
+            self.report_at = now;
         }
         if now >= self.record_at {
             hold_at(self.time.expiry_time_max()).unwrap_or_else(|error| say!("warning: {error}"));

@@ -96,7 +96,8 @@ impl Config {
     /// The valid settings of an invalid file, if they open the management port. A key's first value counts.
     pub fn for_repair(entries: &[Entry]) -> Option<Config> {
         log::hide_secrets(entries);
-        let (mut config, mut seen) = (Config::default(), std::collections::BTreeSet::new());
+        let mut config = Config::default();
+        let mut seen = std::collections::BTreeSet::new();
         for entry in entries.iter().filter(|entry| seen.insert(&entry.key)) {
             // A rejected key may leave a part of its effect behind.
             let result = Config::default().set(entry).and_then(|()| config.set(entry));

@@ -23,12 +23,14 @@ impl Drivers {
     /// Loads drivers until no device has appeared for a while.
     pub fn settle(&mut self) {
         let start = Instant::now();
-        let (mut changed, mut seen) = (start, Vec::new());
+        let mut changed = start;
+        let mut seen = Vec::new();
         while changed.elapsed() < QUIET && start.elapsed() < SETTLE_MAX {
             let is_loaded = self.poll();
             let devices = [names("/sys/class/block"), names("/sys/class/net")].concat();
             if is_loaded || devices != seen {
-                (changed, seen) = (Instant::now(), devices);
+                changed = Instant::now();
+                seen = devices;
             } else {
                 std::thread::sleep(QUIET / 2);
             }

@@ -161,7 +161,8 @@ fn is_blank(file: &File, size_bytes: u64) -> io::Result<bool> {
     pieces.extend((0..1024).map(|index| index * count / 1024));
     pieces.sort_unstable();
     pieces.dedup();
-    let (zeros, mut buffer) = (vec![0; MIB as usize], vec![0; MIB as usize]);
+    let zeros = vec![0; MIB as usize];
+    let mut buffer = vec![0; MIB as usize];
     for start in pieces.into_iter().map(|piece| piece * MIB) {
         let size = MIB.min(size_bytes - start) as usize;
         file.read_exact_at(&mut buffer[..size], start)?;
@@ -378,7 +379,8 @@ mod tests {
     #[test]
     fn data_disk_is_erased_only_by_its_uuid() {
         let uuid = "ab".repeat(16);
-        let (ours, damaged) = (Content::Ours(uuid.clone()), Content::Damaged(uuid.clone()));
+        let ours = Content::Ours(uuid.clone());
+        let damaged = Content::Damaged(uuid.clone());
         for (content, keys, expected) in [
             (&ours, "erase=UUID", "[Erase"),
             (&damaged, "erase=UUID", "[Erase"),

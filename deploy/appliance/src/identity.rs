@@ -55,7 +55,8 @@ impl Identity {
     }
 
     fn new(node_id: &str, cluster_id: &str, is_in_cluster: bool) -> Option<Identity> {
-        let (node_id, cluster_id) = (node_id.trim().parse().ok()?, cluster_id.trim());
+        let node_id = node_id.trim().parse().ok()?;
+        let cluster_id = cluster_id.trim();
         // The boot disk's state has one sector.
         let is_id = cluster_id.len() <= 36 && cluster_id.chars().all(|c| c.is_ascii_graphic() && c != ':');
         is_id.then(|| Identity { node_id, cluster_id: cluster_id.into(), is_in_cluster })
@@ -79,7 +80,8 @@ mod tests {
         let member = Identity::read(&data).unwrap();
         assert_eq!(Identity::parse(&member.to_string()).as_ref(), Some(&member));
         let single = Identity { is_in_cluster: false, ..member.clone() };
-        let (own, cluster) = (member.node_id, member.cluster_id.as_str());
+        let own = member.node_id;
+        let cluster = member.cluster_id.as_str();
         let quorum = "controller.quorum.voters=1@a:1";
         for (node_id, cluster_id, more, expected) in [
             (own, cluster, quorum, [true, true]),

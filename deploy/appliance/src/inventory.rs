@@ -49,7 +49,8 @@ pub fn listed(
     on_boot_disk: Result<Vec<Known>, String>,
     online: &[Known],
 ) -> Result<Vec<Known>, String> {
-    let (mut all, mut unreadable) = (Vec::new(), None);
+    let mut all = Vec::new();
+    let mut unreadable = None;
     for list in std::iter::once(on_boot_disk).chain(online.iter().map(|known| read(&data.join(&known.uuid))))
     {
         match list {
@@ -116,7 +117,8 @@ mod tests {
 
     /// The offline disks at a boot from a new boot disk, with one more disk that is not mounted.
     fn boot(folder: &Folder, online: &str, other: Content, forget: &str) -> String {
-        let (online, found) = (Known::parse(online), [(Disk::default(), other)]);
+        let online = Known::parse(online);
+        let found = [(Disk::default(), other)];
         let settings = DiskSettings { forget: vec![forget.into()], ..DiskSettings::default() };
         let listed = listed(folder.path(), Ok(Vec::new()), &online).unwrap();
         let offline = offline(folder.path(), &listed, &online, &found, &settings).unwrap();
@@ -154,7 +156,8 @@ mod tests {
 
     #[test]
     fn corrupt_list_stops_the_start_only_if_there_is_no_other() {
-        let (folder, both) = (Folder::new("appliance"), Known::parse("a\nb"));
+        let folder = Folder::new("appliance");
+        let both = Known::parse("a\nb");
         ["a", "b"].iter().for_each(|uuid| fs::create_dir(folder.join(uuid)).unwrap());
         folder.file("a/disks", "../\0\0");
         assert!(listed(folder.path(), Ok(Vec::new()), &both).unwrap_err().ends_with("a/disks is corrupt"));
@@ -165,7 +168,8 @@ mod tests {
 
     #[test]
     fn trial_fails_only_for_a_disk_that_was_online_before() {
-        let (folder, offline) = (Folder::new("appliance"), Known::parse("b second"));
+        let folder = Folder::new("appliance");
+        let offline = Known::parse("b second");
         assert!(check_none_lost(folder.path(), &offline).unwrap_err().contains("[second]"));
         write_offline(folder.path(), &offline).unwrap();
         assert_eq!(check_none_lost(folder.path(), &offline), Ok(()));

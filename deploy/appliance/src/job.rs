@@ -22,7 +22,8 @@ pub fn run<T: Send + 'static>(
     if !in_flight().insert(disk.into()) {
         return Err("an earlier operation on it has not completed".into());
     }
-    let (claim, (sender, receiver)) = (Claim(disk.into()), channel());
+    let claim = Claim(disk.into());
+    let (sender, receiver) = channel();
     let work = move || {
         let result = operation();
         drop(claim);

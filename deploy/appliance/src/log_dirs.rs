@@ -42,7 +42,8 @@ pub fn locate(
     let metadata_disk = match existing[..] {
         [uuid] => uuid,
         [one, other, ..] => {
-            let (one, other) = (dir(one, "metadata"), dir(other, "metadata"));
+            let one = dir(one, "metadata");
+            let other = dir(other, "metadata");
             return Err(format!("both {one} and {other} exist; detach the disk of the other node"));
         }
         [] if !offline.is_empty() => {
@@ -126,7 +127,9 @@ mod tests {
     #[test]
     fn new_metadata_log_goes_to_the_named_disk_or_else_the_fastest() {
         let slowest_first = ["usb", "hdd", "ssd", "nvme0n1"].map(|name| {
-            let (is_removable, is_rotational, ids) = (name == "usb", name == "hdd", vec![name.into()]);
+            let is_removable = name == "usb";
+            let is_rotational = name == "hdd";
+            let ids = vec![name.into()];
             (
                 name.to_string(),
                 Disk { name: name.into(), ids, is_removable, is_rotational, ..Disk::default() },

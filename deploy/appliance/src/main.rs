@@ -120,7 +120,8 @@ fn retry_until_stopped<T>(
     drivers: &mut Drivers,
     mut attempt: impl FnMut(&mut Drivers) -> Result<T, String>,
 ) -> Result<Option<T>, String> {
-    let (mut scans, mut outage) = (Scans::default(), Outage::default());
+    let mut scans = Scans::default();
+    let mut outage = Outage::default();
     drivers.poll();
     while power::requested().is_none() {
         if scans.begin(Instant::now(), devices::block_devices()) {

@@ -43,7 +43,8 @@ pub fn all() -> Vec<(String, Health)> {
 }
 
 pub fn follow() {
-    let (mut seen, mut read_at) = (Vec::new(), Instant::now());
+    let mut seen = Vec::new();
+    let mut read_at = Instant::now();
     loop {
         // The paths of a multipath namespace, such as nvme0c0n1, have no device file.
         let mut disks = names("/sys/block");
@@ -51,7 +52,8 @@ pub fn follow() {
         if disks != seen || read_at.elapsed() > INTERVAL {
             let all = disks.iter().filter_map(|name| Some((name.clone(), read(name).ok()?))).collect();
             *lock(&ALL) = all;
-            (seen, read_at) = (disks, Instant::now());
+            seen = disks;
+            read_at = Instant::now();
         }
         std::thread::sleep(Duration::from_secs(5));
     }
@@ -99,7 +101,10 @@ mod tests {
         let mut page = [0; 512];
         assert_eq!(Health::parse(&page).warning(), None);
         page[..6].copy_from_slice(&[0b101, 0x43, 1, 4, 10, 103]);
-        (page[49], page[128], page[144], page[160]) = (1, 2, 3, 4);
+        page[49] = 1;
+        page[128] = 2;
+        page[144] = 3;
+        page[160] = 4;
         let health = Health::parse(&page);
         assert_eq!((health.units_written, health.power_on_hours, health.unsafe_shutdowns), (256, 2, 3));
         assert_eq!(health.describe(), "103% of its endurance used, 4 media errors, 50 C");

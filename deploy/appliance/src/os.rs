@@ -195,11 +195,16 @@ pub fn nvme_health_page(device: &File) -> io::Result<[u8; 512]> {
     const NVME_IOCTL_ADMIN_CMD: u32 = 0xc048_4e41;
     const GET_LOG_PAGE: u32 = 2;
     const HEALTH: u32 = 2;
-    let (mut page, mut command) = ([0; 512], [0u32; 18]);
-    let (address, size) = (page.as_mut_ptr().expose_provenance() as u64, page.len() as u32);
+    let mut page = [0; 512];
+    let mut command = [0u32; 18];
+    let address = page.as_mut_ptr().expose_provenance() as u64;
+    let size = page.len() as u32;
     // The words of `struct nvme_passthru_cmd`: opcode, namespace, address, length, and command word 10.
-    (command[0], command[1]) = (GET_LOG_PAGE, u32::MAX);
-    (command[6], command[7], command[9]) = (address as u32, (address >> 32) as u32, size);
+    command[0] = GET_LOG_PAGE;
+    command[1] = u32::MAX;
+    command[6] = address as u32;
+    command[7] = (address >> 32) as u32;
+    command[9] = size;
     command[10] = ((size / 4 - 1) << 16) | HEALTH;
     // SAFETY: the kernel reads the 72 bytes of `command`, and writes to it and to `size` bytes of `page`.
     match unsafe { libc::ioctl(device.as_raw_fd(), NVME_IOCTL_ADMIN_CMD as _, command.as_mut_ptr()) } {

@@ -188,7 +188,8 @@ mod tests {
 
     #[test]
     fn replaced_machine_joins_and_a_late_initial_voter_keeps_its_vote() {
-        let (member, failed) = (|knows_node| Peer::Member { knows_node }, Peer::Failed("TLS".into()));
+        let member = |knows_node| Peer::Member { knows_node };
+        let failed = Peer::Failed("TLS".into());
         // The peers, whether this node is the sole voter, and the verdict before and after the timeout.
         for (peers, is_sole_voter, expected) in [
             (vec![], true, [Some(Create), Some(Create)]),

@@ -56,7 +56,8 @@ impl<'a> Recovery<'a> {
         if self.scans.begin(Instant::now(), devices::block_devices()) {
             let found = volumes::scan(&self.boot_disk, self.settings);
             for DataDisk { known, is_online, .. } in &mut self.disks {
-                let (uuid, holder) = (&known.uuid, disks::holder(&found, &known.uuid));
+                let uuid = &known.uuid;
+                let holder = disks::holder(&found, &known.uuid);
                 let fault = xfs::mount(uuid, holder).err().map(|error| {
                     say!("warning: {DATA}/{uuid}: {error}");
                     holder.map_or_else(|| Fault::of_scan(known, &found), |_| Fault::of_mount(&error))
@@ -74,7 +75,9 @@ impl<'a> Recovery<'a> {
         let mut has_changed = false;
         for disk in self.disks.iter_mut().filter(|disk| disk.is_online && xfs::is_shut_down(&disk.known.uuid))
         {
-            (disk.is_online, has_changed, self.scans) = (false, true, Scans::default());
+            disk.is_online = false;
+            has_changed = true;
+            self.scans = Scans::default();
             let fault =
                 if retry::is_exhausted(&disk.restarts) { Fault::Recurring } else { Fault::shut_down() };
             status::disks::set_fault(&disk.known.uuid, Some(fault));

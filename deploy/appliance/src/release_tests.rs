@@ -32,8 +32,8 @@ fn fixture_of_0_2_0(name: &str) -> PathBuf {
 }
 
 fn disk(id: &str) -> (Disk, Content) {
-    let (folder, mut head) =
-        (Folder::new("appliance"), fs::read(fixture(&format!("{id}.superblock"))).unwrap());
+    let folder = Folder::new("appliance");
+    let mut head = fs::read(fixture(&format!("{id}.superblock"))).unwrap();
     head.resize(4096, 0);
     fs::write(folder.join(id), head).unwrap();
     let content = disks::signature(&File::open(folder.join(id)).unwrap()).unwrap();
@@ -46,9 +46,11 @@ fn disk(id: &str) -> (Disk, Content) {
 
 /// The decisions of a boot with these disks attached, all of which `appliance.disks.format` names.
 fn boot(ids: &[&str], on_boot_disk: Vec<Known>) -> Result<Located, String> {
-    let (data, config) = (fixture("data"), Config::read(&fixture("config"))?);
+    let data = fixture("data");
+    let config = Config::read(&fixture("config"))?;
     let found: Vec<_> = ids.iter().map(|id| disk(id)).collect();
-    let (mut online, mut known) = (Vec::new(), Vec::new());
+    let mut online = Vec::new();
+    let mut known = Vec::new();
     for ((disk, _), action) in found.iter().zip(disks::plan(&found, &on_boot_disk, &[], &config.disks)?) {
         let Action::Mount(uuid) = action else { panic!("{disk:?}: {action:?}") };
         known.push(Known { uuid: uuid.clone(), ids: disk.ids.clone() });
@@ -84,7 +86,8 @@ fn absent_metadata_disk_of_7404ebe6_is_noticed_with_either_boot_disk() {
 
 #[test]
 fn data_disk_of_0_2_0_names_the_offline_disk_and_the_last_run() {
-    let (data, both) = (fixture_of_0_2_0("data"), inventory::read(&fixture("loader")).unwrap());
+    let data = fixture_of_0_2_0("data");
+    let both = inventory::read(&fixture("loader")).unwrap();
     let (online, offline) = both.split_at(1);
     assert_eq!(inventory::listed(&data, Ok(Vec::new()), online).unwrap(), both);
     let root = data.join(&online[0].uuid);

@@ -48,7 +48,8 @@ mod tests {
 
     #[test]
     fn scans_back_off_until_a_device_appears() {
-        let (start, mut scans) = (Instant::now(), Scans::default());
+        let start = Instant::now();
+        let mut scans = Scans::default();
         let at = |second| start + Duration::from_secs(second);
         let due: Vec<u64> = (0..2_000).filter(|second| scans.begin(at(*second), Vec::new())).collect();
         assert_eq!(due, [0, 10, 30, 70, 150, 310, 630, 1_230, 1_830]);
@@ -58,7 +59,8 @@ mod tests {
 
     #[test]
     fn disk_that_flaps_for_a_week_restarts_the_broker_three_times() {
-        let (start, mut restarts) = (Instant::now(), Vec::new());
+        let start = Instant::now();
+        let mut restarts = Vec::new();
         let at = |minute: u64| start + Duration::from_secs(minute * 60);
         for now in (0..7 * 24 * 60).map(at) {
             restarts.extend(may_restart(&restarts, now).then_some(now));

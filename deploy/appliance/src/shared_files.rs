@@ -158,7 +158,8 @@ mod tests {
 
     /// The files that the broker gets for this value, and the number of errors.
     fn share(value: &str) -> (String, usize) {
-        let (partition, shared) = (Folder::new("appliance"), Folder::new("appliance"));
+        let partition = Folder::new("appliance");
+        let shared = Folder::new("appliance");
         fs::create_dir(partition.join("tls")).unwrap();
         let plain = ["a.p12", "a.p12.old", "My Key.pem", "tls/b", "tls/c"];
         for name in plain.iter().chain(&[FILE, "applied.cfg", "fetched1.cfg", "Operator.pem", SIGNING_FILE]) {

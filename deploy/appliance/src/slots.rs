@@ -150,7 +150,8 @@ impl State {
         let untried = self.next.take();
         let trial = self.trial.take();
         if booted != self.active {
-            (self.active, self.spare) = (booted, None);
+            self.active = booted;
+            self.spare = None;
             return Some(format!("slot {} does not boot; fell back to slot {booted}", booted.other()));
         }
         if let Some(slot) = untried {
@@ -163,8 +164,11 @@ impl State {
 
     /// The state must be saved before the inactive slot is overwritten.
     pub fn begin_install(&mut self) {
-        (self.spare, self.next, self.trial) = (None, None, None);
-        (self.is_trial_remote, self.is_trial_shared) = (false, false);
+        self.spare = None;
+        self.next = None;
+        self.trial = None;
+        self.is_trial_remote = false;
+        self.is_trial_shared = false;
         self.returned = self.returned.filter(|slot| *slot == self.active);
     }
 
@@ -174,7 +178,10 @@ impl State {
     }
 
     pub fn commit(&mut self, booted: Slot) {
-        (self.active, self.spare, self.next, self.trial) = (booted, Some(booted.other()), None, None);
+        self.active = booted;
+        self.spare = Some(booted.other());
+        self.next = None;
+        self.trial = None;
         self.returned = self.returned.filter(|slot| *slot == booted);
     }
 }
@@ -186,11 +193,14 @@ mod tests {
     fn installed() -> State {
         let mut state = State { spare: Some(Slot::B), attached: Some("0".repeat(64)), ..State::default() };
         state.applied = Some((Step::Confirmed, "1".repeat(64)));
-        (state.fetched, state.is_fetched_on_trial) = (Some("2".repeat(64)), true);
+        state.fetched = Some("2".repeat(64));
+        state.is_fetched_on_trial = true;
         state.begin_install();
         assert_eq!(state.spare, None, "a half-written slot is no fallback");
         state.finish_install();
-        (state.is_trial_remote, state.is_trial_shared, state.returned) = (true, true, Some(Slot::B));
+        state.is_trial_remote = true;
+        state.is_trial_shared = true;
+        state.returned = Some(Slot::B);
         state.identity = Identity::parse(&format!("{}:{}:cluster", i32::MAX, "A".repeat(36)));
         state
     }

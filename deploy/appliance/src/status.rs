@@ -77,7 +77,8 @@ pub fn problems() -> Vec<String> {
 
 /// Why a trial would fail if it ended now. It touches no disk.
 pub fn cause_of_failure() -> String {
-    let (broker, problems) = (broker::summary(), [disks::faults(), problems_besides_disks()].concat());
+    let broker = broker::summary();
+    let problems = [disks::faults(), problems_besides_disks()].concat();
     let unreached = management::awaits_operator().then(|| "no request reached the management port".into());
     let addresses = network::describe().into_iter().filter(|line| line.starts_with("address "));
     let addresses = addresses.map(|line| format!("the node had the {line}"));

@@ -59,7 +59,8 @@ impl Store {
     /// Records this boot.
     pub fn open(paths: Paths, slot: Slot, is_trial: bool, writer: Writer) -> Store {
         let read = |slot: Slot| open(&paths.slots[slot as usize]).and_then(|file| Manifest::read(&file));
-        let (running, other) = (read(slot), read(slot.other()).ok());
+        let running = read(slot);
+        let other = read(slot.other()).ok();
         let mut state = State::parse(&os::read(&paths.state));
         let fallback = if is_trial { None } else { state.on_boot(slot) };
         let (saving, rollbacks) = Default::default();
@@ -88,7 +89,8 @@ impl Store {
 
     /// The release in the other slot, if that has been the active one.
     pub fn previous(&self) -> Option<&Manifest> {
-        let (state, other) = (self.state(), self.slot.other());
+        let state = self.state();
+        let other = self.slot.other();
         self.other.as_ref().filter(|_| state.active == other || state.spare == Some(other))
     }
 
@@ -259,7 +261,8 @@ impl Store {
     }
 
     fn read(&self, name: &str) -> Result<Option<Vec<u8>>, String> {
-        let (file, mut text) = (File::open(self.paths.config_dir.join(name)), Vec::new());
+        let file = File::open(self.paths.config_dir.join(name));
+        let mut text = Vec::new();
         match file.and_then(|file| file.take(CONFIG_SIZE_MAX + 1).read_to_end(&mut text)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Ok(size) if size as u64 > CONFIG_SIZE_MAX => Err(format!("{name} is larger than 1 MiB")),

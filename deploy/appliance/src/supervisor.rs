@@ -70,8 +70,12 @@ pub fn run(
     std::os::unix::fs::chown(SOCKET, Some(os::BROKER_ID), None).context(SOCKET)?;
     // The previous boot explains no rollback from here on.
     log::previous::take_cause();
-    let (mut running, mut exits, mut start_at) = (None::<Broker>, 0, Instant::now());
-    let (mut scanned, mut outage, mut is_restart) = (Instant::now(), Outage::default(), false);
+    let mut running = None::<Broker>;
+    let mut exits = 0;
+    let mut start_at = Instant::now();
+    let mut scanned = Instant::now();
+    let mut outage = Outage::default();
+    let mut is_restart = false;
     let mut applied = None;
     while power::requested().is_none() {
         status::broker::set_process(running.as_ref().map_or(Process::Absent, Broker::process));
@@ -90,7 +94,9 @@ pub fn run(
             if management::wants_restart() {
                 let Some(config) = management::switch_config() else { break };
                 network.use_broker_keys(&config);
-                (applied, exits, start_at) = (Some(config), 0, Instant::now());
+                applied = Some(config);
+                exits = 0;
+                start_at = Instant::now();
             }
             let config = applied.as_ref().unwrap_or(config);
             if let Some(address) = network.addresses().filter(|_| Instant::now() >= start_at) {
@@ -127,7 +133,8 @@ pub fn run(
             }
             let backoff = Duration::from_secs(1 << (exits - 1).min(6)).min(BACKOFF_MAX);
             say!("the broker exited ({status}); restarting it in {} s", backoff.as_secs());
-            (running, start_at) = (None, Instant::now() + backoff);
+            running = None;
+            start_at = Instant::now() + backoff;
         } else if let Some(killed) = broker.killed {
             if killed.elapsed() > KILL_TIMEOUT {
                 say!("error: the broker has not exited {} s after it was killed", KILL_TIMEOUT.as_secs());

@@ -87,7 +87,8 @@ impl TrustedTime {
             is_server_ahead || if has_time_server { gap > TOLERANCE || *held > 0 } else { gap > DAY }
         });
         let (origin, held) = doubtful.unwrap_or((hardware.origin(), 0));
-        let (hardware_origin, held_max) = (hardware.origin(), hold_seconds.map_or(DAY, i64::from));
+        let hardware_origin = hardware.origin();
+        let held_max = hold_seconds.map_or(DAY, i64::from);
         Self {
             origin,
             hardware_origin,
@@ -122,17 +123,20 @@ impl TrustedTime {
         } else if self.is_held {
             self.held += now.uptime - self.uptime;
         }
-        (self.clock_origin, self.uptime) = (now.origin(), now.uptime);
+        self.clock_origin = now.origin();
+        self.uptime = now.uptime;
         let is_unfounded = self.uptime < self.new_until || self.origin + self.uptime < PLAUSIBLE_TIME_MIN;
         let acceptable = if is_unfounded { self.clock_origin } else { self.origin };
         self.acceptable_origin = self.acceptable_origin.max(acceptable);
         let lead = self.clock_origin - self.origin;
         let was_held = std::mem::take(&mut self.is_held);
         if lead.abs() <= TOLERANCE {
-            (self.origin, self.held) = (self.origin + lead.clamp(-drift_max, drift_max), 0);
+            self.origin = self.origin + lead.clamp(-drift_max, drift_max);
+            self.held = 0;
             was_held.then_some(Change::Resolved)
         } else if self.held >= self.held_max && !self.is_server_ahead() {
-            (self.origin, self.held) = (self.clock_origin, 0);
+            self.origin = self.clock_origin;
+            self.held = 0;
             Some(Change::Accepted)
         } else {
             self.is_held = true;
@@ -170,7 +174,8 @@ impl TrustedTime {
     }
 
     pub fn warning(&self) -> String {
-        let (source, lead) = (self.source(), self.clock_origin - self.origin);
+        let source = self.source();
+        let lead = self.clock_origin - self.origin;
         let hours = lead.abs() / HOUR;
         if lead < 0 {
             return format!(

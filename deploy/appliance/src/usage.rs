@@ -80,7 +80,8 @@ mod tests {
 
     #[test]
     fn node_that_lost_its_config_file_or_its_quorum_does_not_start() {
-        let (data, boot) = (Folder::new("appliance"), Folder::new("appliance"));
+        let data = Folder::new("appliance");
+        let boot = Folder::new("appliance");
         ["a", "new"].iter().for_each(|uuid| std::fs::create_dir(data.join(uuid)).unwrap());
         let defaults = Config::read(boot.path()).unwrap();
         let read = |text: &str| {

@@ -66,7 +66,8 @@ impl<'a> Opener<'a> {
     }
 
     pub fn open(&mut self, boot: &BootDisk, drivers: &mut Drivers) -> Result<Volumes, String> {
-        let (data, config) = (Path::new(DATA), self.config);
+        let data = Path::new(DATA);
+        let config = self.config;
         self.mounts.clear();
         let mut found = self.wait_for_disks(boot, drivers)?;
         for (disk, content) in found.iter_mut().filter(|(_, content)| *content == Content::Other) {
@@ -148,10 +149,12 @@ impl<'a> Opener<'a> {
 
     /// Formats nothing.
     fn survey(&mut self, boot: &BootDisk, found: &mut [(Disk, Content)]) -> Result<Survey, String> {
-        let (data, settings) = (Path::new(DATA), &self.config.disks);
+        let data = Path::new(DATA);
+        let settings = &self.config.disks;
         disks::check_no_copies(found)?;
         found.iter_mut().for_each(|(disk, content)| self.maybe_repair(disk, content));
-        let (mut online, mut listed) = (Vec::new(), Vec::new());
+        let mut online = Vec::new();
+        let mut listed = Vec::new();
         // The lists of the other disks decide whether a forgotten disk is still in use.
         for is_forgotten in [false, true] {
             for ((disk, _), action) in found.iter().zip(disks::plan(found, &listed, &[], settings)?) {
@@ -222,7 +225,8 @@ impl Volumes {
     ///
     /// A full or failed disk is no reason to keep the broker down, as long as another has the record.
     pub fn record(&self, boot: &BootDisk, config: &Config) -> Result<(), String> {
-        let (all, usage) = (self.all(), usage::Usage::of(config));
+        let all = self.all();
+        let usage = usage::Usage::of(config);
         // The directories must be durable before any disk is recorded as used.
         self.on_each_disk("its directories", os::sync_file_system)?;
         self.on_each_disk("its usage", move |root| usage.record(root))?;
@@ -242,7 +246,8 @@ impl Volumes {
     ) -> Result<(), String> {
         let mut result = Err(format!("no data disk can store {what}"));
         for Known { uuid, .. } in &self.online {
-            let (root, write) = (xfs::root(uuid), write.clone());
+            let root = xfs::root(uuid);
+            let write = write.clone();
             match job::run(uuid, xfs::TIMEOUT, move || write(&root).context("write")) {
                 Ok(()) => result = Ok(()),
                 Err(error) => say!("warning: {DATA}/{uuid} cannot store {what}: {error}"),

@@ -41,7 +41,9 @@ pub fn classify(disk: &Disk) -> Content {
 
 /// Formats a disk that was classified as `content`. Returns the new UUID.
 pub fn format(disk: &Disk, content: &Content) -> Result<String, String> {
-    let (name, disk, content) = (&disk.name, disk.clone(), content.clone());
+    let name = &disk.name;
+    let disk = disk.clone();
+    let content = content.clone();
     job::run(name, LONG_TIMEOUT, move || {
         match (read_signature(&disk.name)?, &content) {
             (current, Content::Ours(_)) if current == content => {}
@@ -92,7 +94,9 @@ pub fn mount(uuid: &str, disk: Option<&Disk>) -> Result<(), String> {
 }
 
 fn try_mount(uuid: &str, disk: Option<&Disk>) -> Result<(), String> {
-    let (name, uuid, device) = (uuid, uuid.to_string(), disk.map(|disk| format!("/dev/{}", disk.name)));
+    let name = uuid;
+    let uuid = uuid.to_string();
+    let device = disk.map(|disk| format!("/dev/{}", disk.name));
     job::run(name, TIMEOUT, move || {
         let dir = format!("{DATA}/{uuid}");
         if is_mounted(&uuid) {
@@ -243,7 +247,8 @@ mod tests {
             (&[2, 2], false, "[][]", false),
             (&[2, 2, 0], true, "[][][-L]", true),
         ] {
-            let (mut codes, mut runs) = (codes.iter().copied(), String::new());
+            let mut codes = codes.iter().copied();
+            let mut runs = String::new();
             let run = |options: &[&str]| {
                 runs += &format!("[{}]", options.concat());
                 Ok(codes.next())

@@ -127,7 +127,8 @@ pub fn parse(args: &[String]) -> Result<Command, String> {
         _ => &RUN_OPTIONS,
     };
     let mut run = RunArgs { prefix: "corelog-bench".into(), timeout_s: 60, ..RunArgs::default() };
-    let (mut words, mut args) = (Vec::new(), args.iter());
+    let mut words = Vec::new();
+    let mut args = args.iter();
     while let Some(arg) = args.next() {
         let (option, attached) =
             arg.split_once('=').map_or((arg.as_str(), None), |(option, value)| (option, Some(value)));

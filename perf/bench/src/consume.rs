@@ -26,7 +26,8 @@ pub fn run(shared: &Shared, index: usize, props: Props) -> Result<(), Exception>
     let client = shared.workload.producers() + index;
     let mut consumer =
         Consumer::new(props, Subscription::Topics(vec![shared.topics[topic].clone()]))?.with_fetch_sessions();
-    let (mut meter, mut records) = (LoadMeter::new(shared.now_us()), Vec::new());
+    let mut meter = LoadMeter::new(shared.now_us());
+    let mut records = Vec::new();
     while !shared.is_closing.load(Relaxed) {
         consumer.set_paused(shared.is_paused.load(Relaxed));
         let fetched = consumer.poll(Instant::now() + POLL)?;

@@ -108,7 +108,9 @@ impl Stored {
     /// Missing records count as deleted by retention, up to the number of offsets between their producer's
     /// preceding record and the log start offset.
     pub fn vanished(&self, subscription: &Subscription) -> u64 {
-        let (none, mut missing, mut expired) = (Ranges::default(), 0, 0);
+        let none = Ranges::default();
+        let mut missing = 0;
+        let mut expired = 0;
         for (&producer, expected) in &subscription.expected {
             for (first, last) in expected.without(self.read.consumed.get(&producer).unwrap_or(&none)).0 {
                 let preceding = self.run_ends.range((producer, 0)..(producer, first)).next_back();
@@ -171,7 +173,8 @@ impl Ranges {
     fn without(&self, other: &Self) -> Self {
         let mut rest = Vec::new();
         for &(first, last) in &self.0 {
-            let (from, mut next) = (other.0.partition_point(|range| range.1 < first), first);
+            let from = other.0.partition_point(|range| range.1 < first);
+            let mut next = first;
             for range in other.0[from..].iter().take_while(|range| range.0 <= last) {
                 rest.extend((next < range.0).then(|| (next, range.0 - 1)));
                 next = range.1 + 1;
@@ -216,8 +219,8 @@ mod tests {
     fn consumed_records_that_are_gone_are_lost_unless_they_expired() {
         // Sequences 0 to 5 were consumed at the same offsets. `log` has the offsets and sequences at the end.
         let vanished = |log_start, log: &[(i64, u64)]| {
-            let (mut ledger, stamp) =
-                (Ledger::new(1), |sequence| Stamp { intended_us: 0, producer: 1, sequence });
+            let mut ledger = Ledger::new(1);
+            let stamp = |sequence| Stamp { intended_us: 0, producer: 1, sequence };
             ledger.acknowledge(1, 0..7);
             (0..6).for_each(|n| _ = ledger.subscriptions[0].consume(n as i64, stamp(n)));
             ledger.begin_reread();

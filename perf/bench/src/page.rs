@@ -145,7 +145,8 @@ mod tests {
     fn result_text_is_escaped_in_reports() {
         let hostile = "<script src=\"x\">\u{1b}&";
         let mut run = sample(hostile, 100, 1500);
-        (run.error, run.warnings) = (Some(hostile.into()), vec![hostile.into()]);
+        run.error = Some(hostile.into());
+        run.warnings = vec![hostile.into()];
         run.settings.insert(hostile.into(), hostile.into());
         for runs in [vec![run.clone()], vec![run, sample("b", 200, 750)]] {
             let page = html(&runs);

@@ -50,7 +50,9 @@ struct Pool {
 
 impl Payloads {
     pub fn new(workload: &Workload) -> Self {
-        let (mut rng, mut weight_end, mut pools) = (Rng::new(1), 0, Vec::new());
+        let mut rng = Rng::new(1);
+        let mut weight_end = 0;
+        let mut pools = Vec::new();
         for &(size, weight) in &workload.sizes {
             let bytes = match &workload.content {
                 Content::File(bytes) => bytes.clone(),
@@ -90,7 +92,8 @@ mod tests {
 
     #[test]
     fn payloads_follow_the_weights_and_the_random_ratio() {
-        let (sizes, content) = (vec![(100, 9), (1000, 1)], Content::Random { ratio: 0.5, pool_size: 4 });
+        let sizes = vec![(100, 9), (1000, 1)];
+        let content = Content::Random { ratio: 0.5, pool_size: 4 };
         let payloads = Payloads::new(&Workload { sizes, content, ..Workload::load("smoke", &[]).unwrap() });
         let mut rng = Rng::new(7);
         let picked: Vec<&[u8]> = (0..1000).map(|_| payloads.pick(&mut rng)).collect();

@@ -54,7 +54,8 @@ pub fn svg(title: &str, across: Across, scale: Scale, series: &[Series]) -> Stri
     if let Across::Seconds { warmup_s } = across
         && warmup_s > 0.0
     {
-        let (width, height) = (to_x(warmup_s.min(x_max)) - LEFT, BOTTOM - TOP);
+        let width = to_x(warmup_s.min(x_max)) - LEFT;
+        let height = BOTTOM - TOP;
         let _ = write!(
             body,
             r##"<rect x="{LEFT}" y="{TOP}" width="{width:.1}" height="{height}" fill="#eee"/>"##
@@ -62,8 +63,8 @@ pub fn svg(title: &str, across: Across, scale: Scale, series: &[Series]) -> Stri
         let _ = write!(body, r##"<text x="{}" y="{}" fill="#666">warm-up</text>"##, LEFT + 4.0, TOP + 13.0);
     }
     for value in (0..=steps as u32).map(|index| low + f64::from(index) * step) {
-        let (y, label) =
-            (to_y(value), short(if scale == Scale::Logarithmic { 10f64.powf(value) } else { value }));
+        let y = to_y(value);
+        let label = short(if scale == Scale::Logarithmic { 10f64.powf(value) } else { value });
         let _ = write!(body, r##"<path d="M{LEFT} {y:.1}H{RIGHT}" stroke="#ddd"/>"##);
         let _ =
             write!(body, r#"<text x="{}" y="{:.1}" text-anchor="end">{label}</text>"#, LEFT - 6.0, y + 4.0);
@@ -81,14 +82,16 @@ pub fn svg(title: &str, across: Across, scale: Scale, series: &[Series]) -> Stri
         let _ = write!(body, r##"<path d="M{x:.1} {BOTTOM}v4" stroke="#666"/>"##);
         let _ = write!(body, r#"<text x="{x:.1}" y="{}" text-anchor="middle">{label}</text>"#, BOTTOM + 17.0);
     }
-    let (mut legend_x, mut legend_y) = (LEFT, BOTTOM + 38.0);
+    let mut legend_x = LEFT;
+    let mut legend_y = BOTTOM + 38.0;
     for (index, one) in series.iter().enumerate() {
         let dashes = if index >= COLOURS.len() { "6 5" } else { "none" };
         let stroke = format!(
             r#"fill="none" stroke="{}" stroke-width="2" stroke-linecap="round" stroke-linejoin="round" stroke-dasharray="{dashes}""#,
             COLOURS[index % COLOURS.len()]
         );
-        let (mut path, mut is_drawing) = (String::new(), false);
+        let mut path = String::new();
+        let mut is_drawing = false;
         for &(x, y) in &one.points {
             if let Some(y) = y {
                 // The zero-length SVG line `h0` draws an isolated point as a dot.
@@ -100,7 +103,8 @@ pub fn svg(title: &str, across: Across, scale: Scale, series: &[Series]) -> Stri
         let name: String = one.name.chars().take(LEGEND_CHARS_MAX).collect();
         let width = 38.0 + 7.0 * name.chars().count() as f64;
         if legend_x > LEFT && legend_x + width > WIDTH {
-            (legend_x, legend_y) = (LEFT, legend_y + 16.0);
+            legend_x = LEFT;
+            legend_y = legend_y + 16.0;
         }
         let _ = write!(body, r#"<path d="{path}M{legend_x} {}h18" {stroke}/>"#, legend_y - 4.0);
         let _ = write!(body, r#"<text x="{}" y="{legend_y}">{}</text>"#, legend_x + 24.0, escape(&name));

@@ -122,16 +122,20 @@ impl Worker<'_> {
     }
 
     fn run_schedule(&mut self, schedule: Schedule) -> Result<(), Exception> {
-        let (shared, workload) = (self.shared, &self.shared.workload);
+        let shared = self.shared;
+        let workload = &self.shared.workload;
         let size_max = workload.size_max() + RECORD_OVERHEAD;
         // Bounds the memory of the `Mark` kept for each pending record. `buffer.memory` alone does not,
         // because a compressed record can be smaller than its `Mark`.
         let pending_max = self.producer.config().buffer_size_max / size_of::<Mark>();
         let backlog_max = (BACKLOG_BYTES_MAX / workload.size_mean().max(64)).max(16)
             * workload.subscriptions_per_topic as u64;
-        let (mut number, mut meter, mut woken_us) = (self.client as u64, LoadMeter::new(shared.now_us()), 0);
+        let mut number = self.client as u64;
+        let mut meter = LoadMeter::new(shared.now_us());
+        let mut woken_us = 0;
         loop {
-            let (now_us, end_us) = (shared.now_us(), shared.end_us.load(Relaxed));
+            let now_us = shared.now_us();
+            let end_us = shared.end_us.load(Relaxed);
             let intended_us = schedule.due_us(number).unwrap_or(now_us.max(schedule.start_us));
             if intended_us >= end_us || now_us.saturating_sub(CATCH_UP_US) >= end_us {
                 break;
@@ -176,7 +180,8 @@ impl Worker<'_> {
     }
 
     fn send(&mut self, intended_us: u64, now_us: u64) -> Result<(), Exception> {
-        let (shared, keys) = (self.shared, &self.shared.payloads.keys);
+        let shared = self.shared;
+        let keys = &self.shared.payloads.keys;
         let payload = shared.payloads.pick(&mut self.rng);
         self.next_key = (self.next_key + 1) % keys.len();
         let key = match shared.workload.keys {
@@ -202,7 +207,8 @@ impl Worker<'_> {
             }
             None => &header,
         };
-        let (topic, value) = (&shared.topics[self.topic], Some(&self.value[..]));
+        let topic = &shared.topics[self.topic];
+        let value = Some(&self.value[..]);
         let record =
             ProducerRecord { topic, partition: Some(partition as i32), timestamp: None, key, value, headers };
 
@@ -229,9 +235,11 @@ impl Worker<'_> {
     fn sticky_partition(&mut self, size: usize) -> usize {
         // Uses the producer's own estimates of record and batch overhead, so that the sticky partition
         // changes after one full batch.
-        let (size, capacity) = (size + 21, self.producer.config().batch_size.saturating_sub(61));
+        let size = size + 21;
+        let capacity = self.producer.config().batch_size.saturating_sub(61);
         if self.sticky_size > 0 && self.sticky_size + size > capacity {
-            (self.sticky, self.sticky_size) = ((self.sticky + 1) % self.sequences.len(), 0);
+            self.sticky = (self.sticky + 1) % self.sequences.len();
+            self.sticky_size = 0;
         }
         self.sticky_size += size;
         self.sticky
@@ -270,7 +278,9 @@ impl Worker<'_> {
     }
 
     fn acknowledge(&mut self, delivered: &BatchResult<Mark>) {
-        let (shared, marks, now_us) = (self.shared, &delivered.marks, self.shared.now_us());
+        let shared = self.shared;
+        let marks = &delivered.marks;
+        let now_us = self.shared.now_us();
         self.pending -= marks.len();
         let sequences = marks.iter().map(|mark| mark.sequence);
         let mut ledger = shared.ledger(self.topic, delivered.partition as usize);

@@ -74,7 +74,8 @@ pub struct Interval {
 
 impl Default for Interval {
     fn default() -> Self {
-        let (publish, end_to_end) = (Latency::coarse(), Latency::coarse());
+        let publish = Latency::coarse();
+        let end_to_end = Latency::coarse();
         Self { start_s: 0.0, seconds: 0.0, is_warmup: false, backlog: 0, publish, end_to_end }
     }
 }
@@ -260,8 +261,10 @@ pub mod tests {
             target_rate: rate,
             ..Run::default()
         };
-        (run.rates, run.check.acknowledged, run.is_checked, run.is_rate_held) =
-            ([rate as f64; 4], rate * 10, true, true);
+        run.rates = [rate as f64; 4];
+        run.check.acknowledged = rate * 10;
+        run.is_checked = true;
+        run.is_rate_held = true;
         run.publish.record(latency_us, rate * 10);
         for second in 0..10 {
             let mut interval = Interval { start_s: second.into(), seconds: 1.0, ..Interval::default() };
@@ -274,7 +277,8 @@ pub mod tests {
     #[test]
     fn a_result_is_read_back_as_it_was_written() {
         let mut run = sample("a", 100, 1500);
-        (run.error, run.check.lost) = (Some("x".into()), 4);
+        run.error = Some("x".into());
+        run.check.lost = 4;
         run.settings.insert("acks".into(), "all".into());
         let text = run.to_json();
         assert_eq!(Run::from_json(&text).unwrap().to_json(), text);
@@ -301,7 +305,8 @@ pub mod tests {
 
     #[test]
     fn a_long_timeline_stays_bounded_and_keeps_every_record() {
-        let (mut run, mut width_s) = (Run::default(), 1.0);
+        let mut run = Run::default();
+        let mut width_s = 1.0;
         for second in 0..2500 {
             let mut interval = Interval { start_s: second.into(), seconds: 1.0, ..Interval::default() };
             interval.publish.record(10, 1);

@@ -70,12 +70,13 @@ impl Clients {
             clients.consumers.push(spawn(&shared, format!("consumer {index}"), work)?);
         }
         for index in 0..workload.producers() {
-            let (props, transaction_ms) = (target.producer_props(index), args.transaction_ms);
+            let props = target.producer_props(index);
+            let transaction_ms = args.transaction_ms;
             let work = move |shared: &Shared| produce::run(shared, index, props, transaction_ms);
             clients.producers.push(spawn(&shared, format!("producer {index}"), work)?);
         }
-        let (members, partitions) =
-            (workload.consumers_per_subscription.max(1), workload.partitions_per_topic);
+        let members = workload.consumers_per_subscription.max(1);
+        let partitions = workload.partitions_per_topic;
         let timeout_s = args.timeout_s.max(SETUP_SECONDS_MIN);
         loop {
             let is_stable = shared.assigned.chunks(members).all(|group| {
@@ -105,7 +106,8 @@ impl Clients {
 
     /// Runs the workload, and returns a result however it ends.
     pub fn measure(&self, args: &RunArgs, target: &Target) -> Run {
-        let (shared, workload) = (&*self.shared, &self.shared.workload);
+        let shared = &*self.shared;
+        let workload = &self.shared.workload;
         let mut run = describe(args, workload, target);
         // A compacted topic rejects records without a key.
         let is_compacted = !matches!(workload.keys, Keys::None) && target.is_compacted();
@@ -140,7 +142,8 @@ impl Clients {
             observed.measured.add(&rest);
         }
         check.acknowledged = all.publish.count();
-        (check.failed, check.unexpected) = (all.failed, all.unexpected);
+        check.failed = all.failed;
+        check.unexpected = all.unexpected;
         check.pending = all.sent.saturating_sub(check.acknowledged + check.failed);
         check.unsent = schedule.count_before(shared.end_us.load(Relaxed)).saturating_sub(all.sent);
         run.check = check;
@@ -153,17 +156,24 @@ impl Clients {
             (workload.backlog_bytes / workload.size_mean()) as f64 * (1.0 - workload.backlog_drain_ratio);
         observed.transaction_ms = args.transaction_ms.unwrap_or(0);
         verdict::judge(&mut run, &observed);
-        (run.publish, run.end_to_end) = (observed.measured.publish, observed.measured.end_to_end);
+        run.publish = observed.measured.publish;
+        run.end_to_end = observed.measured.end_to_end;
         run
     }
 
     /// Follows the schedule to its end, and fills in the rates and the timeline. Returns the sum of all
     /// tallies, and what was observed after the warm-up.
     fn load(&self, args: &RunArgs, schedule: Schedule, run: &mut Run) -> (Tally, Observed) {
-        let (shared, workload) = (&*self.shared, &self.shared.workload);
-        let (mut all, mut observed, mut line) = (Tally::default(), Observed::default(), Interval::default());
-        let (mut phase, mut tick_us, mut width_s) = (Phase::Warmup, schedule.start_us, 1.0);
-        let (mut is_over, mut acknowledged_us) = (false, tick_us);
+        let shared = &*self.shared;
+        let workload = &self.shared.workload;
+        let mut all = Tally::default();
+        let mut observed = Observed::default();
+        let mut line = Interval::default();
+        let mut phase = Phase::Warmup;
+        let mut tick_us = schedule.start_us;
+        let mut width_s = 1.0;
+        let mut is_over = false;
+        let mut acknowledged_us = tick_us;
         while !is_over {
             let second = (tick_us - schedule.start_us) / SECOND_US;
             let next = next_phase(phase, workload, second, shared.backlog());
@@ -185,7 +195,8 @@ impl Clients {
                     POLL.min(shared.instant(due_us).saturating_duration_since(Instant::now())),
                 );
             }
-            let (now_us, tally) = (shared.now_us().max(tick_us + 1), shared.collect());
+            let now_us = shared.now_us().max(tick_us + 1);
+            let tally = shared.collect();
             if tally.publish.count() > 0 {
                 acknowledged_us = now_us;
             } else if phase == Phase::Filling && now_us - acknowledged_us > args.timeout_s * SECOND_US {
@@ -223,7 +234,8 @@ impl Clients {
             run.push_interval(interval, &mut width_s);
         }
         shared.is_paused.store(false, Relaxed);
-        let (measured, seconds) = (&observed.measured, run.seconds.max(1e-6));
+        let measured = &observed.measured;
+        let seconds = run.seconds.max(1e-6);
         run.rates = [
             measured.publish.count(),
             measured.published_bytes,
@@ -299,7 +311,9 @@ impl Clients {
                 + self.shared.passed.load(Relaxed)
                 + self.shared.reread.load(Relaxed)
         };
-        let (mut last, mut deadline, mut grace_end) = (progress(), Instant::now() + timeout, None);
+        let mut last = progress();
+        let mut deadline = Instant::now() + timeout;
+        let mut grace_end = None;
         while !is_done() && Instant::now() < grace_end.map_or(deadline, |end| deadline.min(end)) {
             std::thread::sleep(POLL);
             if self.is_aborted() {
@@ -321,7 +335,8 @@ fn spawn(
     name: String,
     work: impl FnOnce(&Shared) -> Result<(), Exception> + Send + 'static,
 ) -> Result<JoinHandle<()>, String> {
-    let (shared, builder) = (shared.clone(), std::thread::Builder::new().name(name.clone()));
+    let shared = shared.clone();
+    let builder = std::thread::Builder::new().name(name.clone());
     let spawned = builder.spawn(move || {
         // A signal cuts retries short, and the errors that follow from that are not the cluster's.
         if let (Err(error), false) = (work(&shared), signals::is_stopped()) {

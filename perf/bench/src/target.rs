@@ -140,7 +140,8 @@ impl Target {
         let configs: Vec<(&str, &str)> =
             args.topic_configs.iter().map(|(key, value)| (&**key, &**value)).collect();
         for index in (0..workload.topics).take_while(|_| !signals::is_stopped()) {
-            let (name, mut attempts) = (format!("{}-{index}", self.name), 0);
+            let name = format!("{}-{index}", self.name);
+            let mut attempts = 0;
             let result = cluster.call("createTopics", Route::Controller, |connection| {
                 attempts += 1;
                 let partitions = workload.partitions_per_topic as i32;

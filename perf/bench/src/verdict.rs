@@ -39,7 +39,9 @@ impl Observed {
 }
 
 pub fn judge(run: &mut Run, observed: &Observed) {
-    let (measured, target, mut warnings) = (&observed.measured, run.target_rate, Vec::new());
+    let measured = &observed.measured;
+    let target = run.target_rate;
+    let mut warnings = Vec::new();
     for (ticks, (client, key)) in observed
         .saturated_ticks
         .into_iter()
@@ -115,7 +117,8 @@ mod tests {
     use super::*;
 
     fn judged(rate: f64, change: impl Fn(&mut Tally)) -> (bool, bool, usize) {
-        let (mut observed, mut tally) = (Observed::default(), Tally::default());
+        let mut observed = Observed::default();
+        let mut tally = Tally::default();
         tally.publish.record(8000, 100);
         change(&mut tally);
         (0..10).for_each(|_| observed.add(&tally));

@@ -135,7 +135,8 @@ impl Workload {
         }
         let fields = Fields { file, entries };
         let count = |key, default, min| fields.whole(key, default, min..=CLIENTS_MAX);
-        let (topics, producers) = (count("topics", None, 1)?, count("producersPerTopic", Some(1), 1)?);
+        let topics = count("topics", None, 1)?;
+        let producers = count("producersPerTopic", Some(1), 1)?;
         let consumers = count("consumerPerSubscription", Some(1), 0)?;
         let subscriptions = count("subscriptionsPerTopic", Some(1), 0)? * consumers.min(1);
         let clients = topics * (producers + subscriptions * consumers);

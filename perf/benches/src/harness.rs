@@ -266,7 +266,8 @@ pub fn produce(partition: i32, batch: &[u8]) -> Vec<u8> {
 #[must_use]
 pub fn share_fetch(group: &str) -> Vec<u8> {
     let topics = vec![share_fetch::FetchTopic { topic_id: TOPIC, partitions: vec![Default::default()] }];
-    let (group_id, member_id) = (Some(group.into()), Some("m".into()));
+    let group_id = Some(group.into());
+    let member_id = Some("m".into());
     let request = ShareFetchRequest { group_id, member_id, max_records: 1, topics, ..Default::default() };
     let mut frame = Vec::new();
     put_request_header(&mut frame, ApiKey::ShareFetch, 2, 1, Some("bench")).expect("the client id fits");

@@ -29,7 +29,8 @@ impl Profile {
             .arg(&program)
             .args([work, &count.to_string()]);
         let text = output(&mut valgrind);
-        let (mut profile, mut is_own) = (Self::default(), false);
+        let mut profile = Self::default();
+        let mut is_own = false;
         let mut lines = text.lines();
         while let Some(line) = lines.next() {
             if let Some(object) = line.strip_prefix("ob=") {

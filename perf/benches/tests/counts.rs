@@ -48,7 +48,8 @@ fn allocations_of(harness: &mut Harness, frame: &[u8], per_turn: usize) -> u64 {
         let mut allocated = 0;
         for _ in 0..count / 64 {
             let frames = harness::receive_buffer(frame, 64);
-            let (before, jobs) = (allocations::totals().0, harness.counts.jobs);
+            let before = allocations::totals().0;
+            let jobs = harness.counts.jobs;
             for (number, frame) in (1..).zip(frames) {
                 harness.push_frame(number as u64 % 8, frame);
                 if number % per_turn == 0 {
@@ -94,7 +95,8 @@ fn a_change_of_leaders_allocates_nothing_for_each_partition_that_the_shard_does_
         let ids = (0..topics_count).map(|number| Uuid((1_000 + number).to_be_bytes()));
         let led_by = |leader| {
             let replicas = vec![BrokerId(2), BrokerId(3)];
-            let (isr, directories) = (replicas.clone(), vec![Uuid::ZERO; 2]);
+            let isr = replicas.clone();
+            let directories = vec![Uuid::ZERO; 2];
             let state = Partition { replicas, isr, directories, leader, ..harness::partition() };
             let keys = ids.clone().flat_map(|topic| (0..5).map(move |index| (topic, PartitionIndex(index))));
             keys.map(move |(topic, index)| Record::Partition {
@@ -104,7 +106,8 @@ fn a_change_of_leaders_allocates_nothing_for_each_partition_that_the_shard_does_
             })
         };
         let topics = ids.clone().flat_map(|id| {
-            let (name, key) = (format!("t{id}"), "retention.ms".to_owned());
+            let name = format!("t{id}");
+            let key = "retention.ms".to_owned();
             let config =
                 Record::Config { resource: Resource::topic(&name), key, value: Some("1".to_owned()) };
             [Record::Topic { name: name.into(), id }, config]
@@ -158,7 +161,8 @@ fn a_produce_and_its_fetch_from_the_tail_allocate_nothing() {
     let mut allocated = 0;
     for (offset, produce) in harness::receive_buffer(&produce, WARM_COUNT + COUNTED).into_iter().enumerate() {
         let fetch = harness::fetch(0, offset as i64, 64 * 1024)[..].into();
-        let (before, jobs) = (allocations::totals().0, harness.counts.jobs);
+        let before = allocations::totals().0;
+        let jobs = harness.counts.jobs;
         for frame in [produce, fetch] {
             harness.push_frame(0, frame);
             harness.run();
@@ -221,7 +225,8 @@ fn a_hundred_thousand_acls_add_few_instructions_to_a_produce() {
     if skips::is_missing("valgrind") {
         return;
     }
-    let (plain, authorized) = (PRODUCES.total / 6_400, profile_requests("produce-acls").total / 6_400);
+    let plain = PRODUCES.total / 6_400;
+    let authorized = profile_requests("produce-acls").total / 6_400;
     let percent = 100.0 * (authorized as f64 / plain as f64 - 1.0);
     println!("produce: {authorized} instructions with ACLs, {plain} without, {percent:.2} % more");
     assert!(authorized > plain, "the authorizer is not called");
@@ -243,8 +248,8 @@ fn metrics_take_a_small_part_of_the_instructions_of_a_request() {
     }
     let program = release_build();
     for (work, requests) in [("produce", &PRODUCES), ("fetch", &FETCHES)] {
-        let (all, metrics) =
-            (requests.total / 6_400, requests.count_lines(&program, counts_for_metrics) / 6_400);
+        let all = requests.total / 6_400;
+        let metrics = requests.count_lines(&program, counts_for_metrics) / 6_400;
         let percent = 100.0 * metrics as f64 / all as f64;
         println!("{work}: {metrics} of {all} instructions a request count for metrics, {percent:.2} %");
         assert!(metrics >= 20, "{work}: the lines that count were not found");
@@ -295,8 +300,10 @@ fn an_authorization_check_allocates_nothing() {
     use metadata::authorizer::{ALLOW_EVERYONE, Action, Authorizer, CLASS};
     use protocol::enums::{AclOperation, ResourceType};
 
-    let (mut image, mut rng) = (metadata::image::Image::empty(), protocol::Rng::new(1));
-    let (operation, resource) = (AclOperation::Write, ResourceType::Topic);
+    let mut image = metadata::image::Image::empty();
+    let mut rng = protocol::Rng::new(1);
+    let operation = AclOperation::Write;
+    let resource = ResourceType::Topic;
     for number in 0..1000 {
         let acl = metadata::access::Acl {
             resource_type: resource.code(),
@@ -311,9 +318,11 @@ fn an_authorization_check_allocates_nothing() {
         image.apply(&record).unwrap();
     }
     let props = [(ALLOW_EVERYONE.to_owned(), "true".to_owned())].into();
-    let (authorizer, acls) = (Authorizer::read(CLASS, &props).unwrap().unwrap(), Some(&image.acl_index));
+    let authorizer = Authorizer::read(CLASS, &props).unwrap().unwrap();
+    let acls = Some(&image.acl_index);
     let strict = Authorizer::read(CLASS, &Default::default()).unwrap().unwrap();
-    let (before, address) = (allocations::totals().0, [10, 0, 0, 1].into());
+    let before = allocations::totals().0;
+    let address = [10, 0, 0, 1].into();
     let allowed = [("User:u", "t500"), ("User:u", "t1x"), ("User:v", "t500"), ("User:v", "other")].map(
         |(principal, name)| {
             authorizer.decide(acls, &Action { principal, address, operation, resource, name }).is_allowed()

@@ -65,8 +65,10 @@ pub fn run_with_window(load: &EndToEnd, on_window: &mut dyn FnMut(bool)) -> io::
     let mut ready = vec![Ready::NONE; producers.len() + 1];
     let begin = clock::now() + SECOND / 10;
     let due_at = |number: u64| begin + (number as f64 * SECOND as f64 / load.rate) as u64;
-    let (from, end) = (begin + load.warm, begin + load.warm + load.counted);
-    let (mut due, mut arrived) = (0_u64, 0_u64);
+    let from = begin + load.warm;
+    let end = begin + load.warm + load.counted;
+    let mut due = 0_u64;
+    let mut arrived = 0_u64;
     let mut stage = 0;
     loop {
         let now = clock::now();

@@ -164,7 +164,8 @@ fn drive(
     let max = each_max.saturating_mul(load.connections as u64);
     let mut ready = vec![Ready::NONE; clients.len()];
     let begin = clock::now();
-    let (from, end) = (begin + warm, (begin + warm).saturating_add(counted));
+    let from = begin + warm;
+    let end = (begin + warm).saturating_add(counted);
     let is_closed = load.rate.is_none();
     if is_closed {
         for client in &mut clients {

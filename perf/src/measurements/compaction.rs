@@ -162,7 +162,8 @@ fn measure_server(
     let quiet = with_cpu_time(&running, |on_window| load::run_with_window(&small(seconds), on_window))?;
     long.enable_compaction(&mut connection)?;
     std::thread::sleep(Duration::from_millis(200));
-    let (mut begin, mut end) = (0.0, 0.0);
+    let mut begin = 0.0;
+    let mut end = 0.0;
     let beside = with_cpu_time(&running, |on_window| {
         load::run_with_window(&small(seconds), &mut |is_end| {
             *(if is_end { &mut end } else { &mut begin }) = wall_seconds();
@@ -288,7 +289,8 @@ impl Log {
         idle: f64,
     ) -> io::Result<Compacted> {
         let before = self.closed_size()?;
-        let (begin, cpu) = (wall_seconds(), CpuTime::now(running.pid));
+        let begin = wall_seconds();
+        let cpu = CpuTime::now(running.pid);
         self.enable_compaction(connection)?;
         self.wait()?;
         let cpu = CpuTime::now(running.pid).since(&cpu).server - idle * (wall_seconds() - begin);

@@ -118,7 +118,8 @@ fn populate(at: SocketAddr) -> io::Result<Topic> {
 fn turn(load: &MixedLoad, admin: SocketAddr, routes: &[(&str, u64)]) -> io::Result<(load::Measurement, u64)> {
     std::thread::scope(|scope| {
         let spawn = |(route, interval): &(&str, u64)| {
-            let (route, interval) = (route.replace("{produced}", &load.small.0.name), *interval);
+            let route = route.replace("{produced}", &load.small.0.name);
+            let interval = *interval;
             scope.spawn(move || poll(admin, &route, interval))
         };
         let polls: Vec<_> = routes.iter().map(spawn).collect();
@@ -130,7 +131,8 @@ fn turn(load: &MixedLoad, admin: SocketAddr, routes: &[(&str, u64)]) -> io::Resu
 
 fn poll(admin: SocketAddr, route: &str, interval_seconds: u64) -> io::Result<u64> {
     // The first request must fall into the measured time.
-    let (start, mut wait_max) = (clock::now() + SECOND / 5, 0);
+    let start = clock::now() + SECOND / 5;
+    let mut wait_max = 0;
     for second in (0..TURN_SECONDS).step_by(interval_seconds as usize) {
         std::thread::sleep(Duration::from_nanos((start + second * SECOND).saturating_sub(clock::now())));
         let begin = clock::now();

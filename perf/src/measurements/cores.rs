@@ -33,7 +33,8 @@ const CONNECTIONS_COUNT: usize = 64;
 const PARTITIONS_COUNT: i32 = 16;
 
 pub fn measure(run: &Run) -> io::Result<Report> {
-    let (setup, mut cpus) = (&run.setup, Cpus::current()?.list());
+    let setup = &run.setup;
+    let mut cpus = Cpus::current()?.list();
     if cpus.len() < 2 {
         return Err(io::Error::other("cores needs at least two CPUs"));
     }

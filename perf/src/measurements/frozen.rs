@@ -68,7 +68,8 @@ fn round(setup: &Setup, mount: &Path, value: Option<&str>) -> io::Result<Figures
     plan.set([("log.dirs", dirs.as_str()), ("corelog.shards", "1")]);
     plan.set(value.map(|value| (SETTING, value)));
     let running = Server::Corelog.start(&plan)?;
-    let (at, mut connection) = (running.at, connect(running.at)?);
+    let at = running.at;
+    let mut connection = connect(running.at)?;
     let topic = create_topic(&mut connection, "frozen", 2)?.name;
     produce_to_all(&mut connection, &topic, 2)?;
     let partitions = match [0, 1].map(|partition| frozen_dir.join(format!("{topic}-{partition}")).exists()) {
@@ -77,7 +78,8 @@ fn round(setup: &Setup, mount: &Path, value: Option<&str>) -> io::Result<Figures
         _ => return Err(io::Error::other("both partitions are in one log dir")),
     };
     let probe = PauseProbe::start(&[SERVER_CPU, GENERATOR_CPU]);
-    let (topic, until) = (topic.as_str(), clock::now() + (FREEZE + 2 * MARGIN).as_nanos() as u64);
+    let topic = topic.as_str();
+    let until = clock::now() + (FREEZE + 2 * MARGIN).as_nanos() as u64;
     let [frozen_ms, max_ms] = std::thread::scope(|scope| {
         let [frozen, other] = partitions.map(|it| scope.spawn(move || longest_ms(at, topic, it, until)));
         std::thread::sleep(MARGIN);
@@ -98,9 +100,11 @@ fn round(setup: &Setup, mount: &Path, value: Option<&str>) -> io::Result<Figures
 }
 
 fn longest_ms(at: SocketAddr, topic: &str, partition: i32, until: u64) -> io::Result<f64> {
-    let (mut connection, mut batch) = (connect(at)?, BatchBuilder::new(Offset::ZERO));
+    let mut connection = connect(at)?;
+    let mut batch = BatchBuilder::new(Offset::ZERO);
     batch.append(Timestamp(clock::wall_ms()), None, Some(&[b'x'; 100][..]), []);
-    let (batch, mut longest) = (batch.finish(), 0);
+    let batch = batch.finish();
+    let mut longest = 0;
     while clock::now() < until {
         let began = clock::now();
         connection.produce(topic, partition, &batch, &ProduceOptions::default()).map_err(io::Error::other)?;

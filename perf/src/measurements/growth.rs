@@ -99,10 +99,12 @@ pub fn measure(setup: &Setup, rounds: usize) -> io::Result<Report> {
     for load in &LOADS {
         let mut nodes = [start(setup, load, load.size)?, start(setup, load, load.size * FACTOR)?];
         let row = &format!("{} and {} {}", load.size, load.size * FACTOR, load.title);
-        let (small, large) = (["small_cpu_ms", "small_bytes"], ["cpu_ms", "bytes"]);
+        let small = ["small_cpu_ms", "small_bytes"];
+        let large = ["cpu_ms", "bytes"];
         for _ in 0..rounds {
             for ((node, round), [cpu_name, bytes_name]) in nodes.iter_mut().zip([small, large]) {
-                let (size, usage) = (logs_size(&node.data())?, CpuUsage::of(node.pid, ""));
+                let size = logs_size(&node.data())?;
+                let usage = CpuUsage::of(node.pid, "");
                 let other_bytes = round()?;
                 let cpu_ms = CpuUsage::of(node.pid, "").since(usage).nanos as f64 / 1e6;
                 let bytes = (logs_size(&node.data())? - size) as f64 + other_bytes as f64;
@@ -202,7 +204,8 @@ fn aborted_transactions(plan: &Plan, size: usize) -> io::Result<(RunningServer, 
     wait_for_end(&mut connection, &topic, end)?;
     let round = move || {
         let connection = &mut connection;
-        let (mut offset, mut response_bytes) = (Offset(0), Vec::new());
+        let mut offset = Offset(0);
+        let mut response_bytes = Vec::new();
         while offset.0 < end {
             offset =
                 fetch_committed(connection, &topic, offset, &mut response_bytes).map_err(io::Error::other)?;

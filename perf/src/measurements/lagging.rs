@@ -75,8 +75,10 @@ fn measure(
     run.baseline.tune(&mut plan);
     let running = server.start(&plan)?;
     let mut connection = connect(running.at)?;
-    let (batch, count) = (Batch::of_size(COLD_BATCH_SIZE), size / COLD_BATCH_SIZE);
-    let (topic, records) = (create_topic(&mut connection, "old", 1)?, batch.record_count());
+    let batch = Batch::of_size(COLD_BATCH_SIZE);
+    let count = size / COLD_BATCH_SIZE;
+    let topic = create_topic(&mut connection, "old", 1)?;
+    let records = batch.record_count();
     workload::wait_for_end(&mut connection, &topic, 0)?;
     produce::fill(running.at, &topic, batch, count)?;
     let readers = Readers { topic, records, end: count as i64 * i64::from(records), pace: None };

@@ -84,7 +84,8 @@ pub fn compare(run: &Run) -> io::Result<Report> {
 fn measure_server(run: &Run, server: Server, report: &mut Report) -> io::Result<()> {
     let [plan_of_few, plan] =
         ["few", "many"].map(|name| run.setup.plan(&format!("{}/{name}", server.name()), None));
-    let (mut plan_of_few, mut plan) = (plan_of_few?, plan?);
+    let mut plan_of_few = plan_of_few?;
+    let mut plan = plan?;
     run.baseline.tune(&mut plan_of_few);
     run.baseline.tune(&mut plan);
     let running = server.start(&plan)?;

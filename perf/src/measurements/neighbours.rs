@@ -249,7 +249,8 @@ fn round(run: &Run, nodes: Nodes<'_>, client: &Props, side: &str, report: &mut R
 
 fn alone(running: &RunningServer, client: &Props, row: Row, seconds: f64) -> io::Result<Figures> {
     let workload = if row == Row::Fetches { Workload::Fetch } else { Workload::Small };
-    let (at, shape) = (endpoint(running, client)?, Shape { fetch_size: FETCH_SIZE, ..Shape::default() });
+    let at = endpoint(running, client)?;
+    let shape = Shape { fetch_size: FETCH_SIZE, ..Shape::default() };
     let (outcome, cpu) = with_cpu_time(running, |on_window| workload.run(at, seconds, &shape, on_window))?;
     let mut figures = match row {
         Row::Fetches => vec![
@@ -319,14 +320,17 @@ fn beside(
         });
         // A thread without real-time priority reads `/proc`, so that the small producer is not delayed.
         std::thread::sleep(Duration::from_secs_f64(seconds / 4.0));
-        let (probe, before) = (PauseProbe::start_on_both(), nodes.cpu_time());
+        let probe = PauseProbe::start_on_both();
+        let before = nodes.cpu_time();
         on_window(false);
         let small = small.join().expect("a load does not panic");
         on_window(true);
-        let (cpu, probed) = (nodes.cpu_time().since(&before), probe.end().ok());
+        let cpu = nodes.cpu_time().since(&before);
+        let probed = probe.end().ok();
         (small, flood.map(|flood| flood.join().expect("a load does not panic")), probed, cpu)
     });
-    let (small, flood) = (small?, flood.transpose()?);
+    let small = small?;
+    let flood = flood.transpose()?;
     loud.iter().map(|(load, _)| load).chain([&small_load]).try_for_each(|load| nodes.check(&load.topic))?;
 
     let mut figures = QUANTILES.map(|(name, _, quantile)| (name, small.quantile_ms(quantile))).to_vec();

@@ -56,7 +56,8 @@ pub fn measure(setup: &Setup, replicas_count: usize, rounds: usize) -> io::Resul
     let mut report = setup.begin("planning", "The time to plan a balanced cluster", &method)?;
     for case in &CASES {
         for _ in 0..rounds {
-            let ((tenth_ms, _), (ms, moves)) = (case.time(replicas_count / 10)?, case.time(replicas_count)?);
+            let (tenth_ms, _) = case.time(replicas_count / 10)?;
+            let (ms, moves) = case.time(replicas_count)?;
             let figures =
                 [("moves", moves as f64), ("plan_ms", ms), ("tenth_ms", tenth_ms), ("ratio", ms / tenth_ms)];
             report.add(case.name, "corelog", &figures);
@@ -111,12 +112,14 @@ impl Case {
     }
 
     fn partition(&self, rng: &mut Rng, index: i32, start: u64) -> Partition {
-        let (size_bytes, in_use) = (rng.below(1 << 30), (BROKERS_COUNT - self.new_count) as u64);
+        let size_bytes = rng.below(1 << 30);
+        let in_use = (BROKERS_COUNT - self.new_count) as u64;
         let mut replicas: Vec<Replica> = Vec::new();
         while replicas.len() < REPLICATION_FACTOR {
             let next =
                 if self.is_random { rng.next_u64() } else { start + index as u64 + replicas.len() as u64 };
-            let (broker, dir) = ((next % in_use) as i32, Some(rng.below(2) as usize));
+            let broker = (next % in_use) as i32;
+            let dir = Some(rng.below(2) as usize);
             if replicas.iter().all(|replica| replica.broker != broker) {
                 replicas.push(Replica { broker, in_sync: true, size_bytes, dir, ..Replica::default() });
             }

@@ -44,13 +44,16 @@ pub fn measure(setup: &Setup, rounds: usize) -> io::Result<Report> {
     std::thread::sleep(SETTLE);
     let usage = || (CpuUsage::of(running.pid, "shard"), CpuUsage::of(running.pid, "admin"));
     for _ in 0..rounds {
-        let (before, begin) = (usage(), clock::now());
+        let before = usage();
+        let begin = clock::now();
         let text_size = scrape()?;
-        let (took, after) = (clock::now() - begin, usage());
+        let took = clock::now() - begin;
+        let after = usage();
         let (wait, scraped) = longest_wait(running.at, scrape)?;
         scraped?;
         let (wait_without, ()) = longest_wait(running.at, || std::thread::sleep(Duration::from_nanos(took)))?;
-        let (shard, admin) = (after.0.since(before.0), after.1.since(before.1));
+        let shard = after.0.since(before.0);
+        let admin = after.1.since(before.1);
         let times = [
             ("took_us", took),
             ("admin_cpu_us", admin.nanos),

@@ -85,7 +85,8 @@ pub fn measure(setup: &Setup, scale: Scale) -> io::Result<Report> {
     let produced = create_topic(&mut connection, "produced", PARTITIONS_COUNT)?;
     let load = MixedLoad::small(running.at, produced, rate, (SECOND / 10, (seconds * SECOND as f64) as u64));
     sys::sync_filesystem(&File::open(&plan.dir)?)?;
-    let (before_kib, mut peak_kib) = (machine::resident_kib(running.pid), 0);
+    let before_kib = machine::resident_kib(running.pid);
+    let mut peak_kib = 0;
     let row = |value_size: usize, title: &str| format!("{title}, values of {value_size} B");
     for _ in 0..rounds {
         for topic in &mut topics {
@@ -123,13 +124,15 @@ pub fn measure(setup: &Setup, scale: Scale) -> io::Result<Report> {
 /// Creates a topic of text records. One in the middle has `TEXT`.
 fn fill(connection: &mut Connection, value_size: usize, size_mib: usize) -> io::Result<Searched> {
     let name = create_topic(connection, &format!("searched-{value_size}"), PARTITIONS_COUNT)?.name;
-    let (batch_count, mut rng) = ((size_mib.max(1) << 20) / BATCH_VALUES_SIZE, Rng::new(1));
+    let batch_count = (size_mib.max(1) << 20) / BATCH_VALUES_SIZE;
+    let mut rng = Rng::new(1);
     for number in 0..batch_count {
         let mut values = template::text(&mut rng, BATCH_VALUES_SIZE);
         if number == batch_count / 2 {
             values[..TEXT.len()].copy_from_slice(TEXT.as_bytes());
         }
-        let (mut batch, now) = (BatchBuilder::new(Offset::ZERO), Timestamp(clock::wall_ms()));
+        let mut batch = BatchBuilder::new(Offset::ZERO);
+        let now = Timestamp(clock::wall_ms());
         for value in values.chunks(value_size) {
             batch.append(now, None, Some(value), []);
         }
@@ -164,7 +167,10 @@ fn consume(setup: &Setup, at: SocketAddr, topic: &Searched) -> io::Result<f64> {
 
 /// Follows the cursor as the page does, and starts again at the end. Returns the records per second.
 fn search(admin: SocketAddr, route: &str, is_over: &AtomicBool) -> io::Result<f64> {
-    let (begin, mut cursor, mut passed, mut found) = (clock::now(), String::new(), 0, 0);
+    let begin = clock::now();
+    let mut cursor = String::new();
+    let mut passed = 0;
+    let mut found = 0;
     while !is_over.load(Ordering::Relaxed) {
         let page: Value = serde_json::from_str(&http_get(admin, &format!("{route}{cursor}"))?)?;
         passed += page["passedOffsets"].as_u64().unwrap_or(0);

@@ -135,7 +135,8 @@ impl Baseline {
             let mut compiler = Compiler::of(&pids);
             let result = self
                 .run_pass(pids.len(), || compiler.during(&mut pass).map(|()| compiler.elapsed as f64 / 1e9));
-            let (seconds, percent) = (compiler.elapsed as f64 / 1e9, compiler.percent());
+            let seconds = compiler.elapsed as f64 / 1e9;
+            let percent = compiler.percent();
             println!("kafka    warm-up     {seconds:.0} s, compiler threads at {percent:.1} % of a core");
             check_pass(result, percent).map(|()| (seconds, percent))
         })?;
@@ -163,7 +164,8 @@ impl Baseline {
 
     /// `pass` returns its seconds and the compiler's percentage of a core.
     fn repeat(&self, mut pass: impl FnMut() -> io::Result<(f64, f64)>) -> io::Result<WarmUp> {
-        let (mut seconds, mut passes) = (0.0, 0);
+        let mut seconds = 0.0;
+        let mut passes = 0;
         loop {
             let (pass_seconds, compiler_percent) = pass()?;
             seconds += pass_seconds;

@@ -23,7 +23,8 @@ impl MemoryLimit {
         fs::write(limit.dir.join("memory.limit_in_bytes"), (mib << 20).to_string())?;
         fs::write(limit.dir.join("cgroup.procs"), std::process::id().to_string())?;
         fs::create_dir_all(data_dir)?;
-        let (mut file, mebibyte) = (File::create(data_dir.join("filler"))?, vec![1; 1 << 20]);
+        let mut file = File::create(data_dir.join("filler"))?;
+        let mebibyte = vec![1; 1 << 20];
         (0..mib).try_for_each(|_| file.write_all(&mebibyte))?;
         file.sync_data()?;
         Ok(limit)

@@ -104,7 +104,8 @@ pub(crate) fn alternating<T: Copy>(rounds: usize, sides: &[T]) -> impl Iterator<
 
 /// Returns the body of the response to a GET from a node's admin listener.
 pub(crate) fn http_get(admin: SocketAddr, path: &str) -> io::Result<String> {
-    let (mut stream, mut response) = (TcpStream::connect(admin)?, String::new());
+    let mut stream = TcpStream::connect(admin)?;
+    let mut response = String::new();
     stream.set_read_timeout(Some(Duration::from_secs(60)))?;
     stream.write_all(
         format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").as_bytes(),
@@ -156,7 +157,8 @@ pub(crate) fn with_usage(
     client: u32,
     load: impl FnOnce(&mut dyn FnMut(bool)) -> io::Result<Figures>,
 ) -> io::Result<Figures> {
-    let (mut compiler, mut marks) = (Compiler::of(nodes), [(0, CpuTime::default()); 2]);
+    let mut compiler = Compiler::of(nodes);
+    let mut marks = [(0, CpuTime::default()); 2];
     let probe = PauseProbe::start_on_both();
     let mut figures = load(&mut compiler.wrap(&mut |is_end| {
         let server = nodes.iter().flat_map(|pid| sys::cpu_seconds(*pid)).sum();
@@ -165,7 +167,8 @@ pub(crate) fn with_usage(
     }))?;
     let [(begin, before), (end, after)] = marks;
     figures.extend(pauses::beside(&probe.end().unwrap_or_default().during(begin..end), &figures));
-    let (seconds, cpu) = ((end - begin) as f64 / SECOND as f64, after.since(&before));
+    let seconds = (end - begin) as f64 / SECOND as f64;
+    let cpu = after.since(&before);
     figures.extend([
         ("cpu_percent", 100.0 * cpu.server / seconds),
         ("clients_cpu_percent", 100.0 * cpu.generator / seconds),

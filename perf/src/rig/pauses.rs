@@ -103,7 +103,8 @@ impl ProbeResult {
 /// Runs a load beside the probe, which is ignored outside the measurement window. The load marks that window
 /// as for [`super::with_cpu_time`], or not at all.
 pub fn probed(load: impl FnOnce(&mut dyn FnMut(bool)) -> io::Result<Outcome>) -> io::Result<Outcome> {
-    let (probe, mut window) = (PauseProbe::start_on_both(), ALWAYS);
+    let probe = PauseProbe::start_on_both();
+    let mut window = ALWAYS;
     let outcome =
         load(&mut |is_end| *(if is_end { &mut window.end } else { &mut window.start }) = clock::now())?;
     Ok(Outcome { probe: probe.end().unwrap_or_default().during(window), ..outcome })

@@ -248,7 +248,8 @@ impl Report {
         let mut table = Table::begin(out, [cells!["", "median (range)"], sides.clone(), ratios].concat());
         let mut lines: Vec<_> = self.lines.iter().zip(shown).collect();
         lines.sort_by_key(|((row, _), _)| self.lines.iter().position(|line| line.0 == *row));
-        let (mut above, mut has_mark) = ("", false);
+        let mut above = "";
+        let mut has_mark = false;
         for ((row, quantity), of_kafka) in lines {
             let shown = |side: &str| if side == "kafka" { *of_kafka } else { Shown::FigureAndRatio };
             let figures = sides.iter().map(|side| {
@@ -304,7 +305,8 @@ impl Report {
             Against::Own(quantity) => (Some((own.0, own.1, quantity)), format!(" / `{quantity}`")),
         };
         let values = |(row, side, quantity)| self.values(row, side, quantity);
-        let (ours, theirs) = (values(own), other.map_or(vec![1.0], values));
+        let ours = values(own);
+        let theirs = other.map_or(vec![1.0], values);
         let measured = median(&ours)? / median(&theirs)?;
         let held =
             other.into_iter().chain([own]).flat_map(|(row, side, _)| values((row, side, "held_percent")));
@@ -521,7 +523,8 @@ mod tests {
             let stem = path.file_stem().unwrap().to_str().unwrap().to_owned().leak();
             let mut report = Report { stem, results: Results(json["result"].clone()), ..Report::default() };
             let table = page[start..].split_inclusive('\n').take_while(|line| line.starts_with('|'));
-            let (table, mut row): (String, _) = (table.collect(), "");
+            let table: String = table.collect();
+            let mut row = "";
             let mut lines = table.lines().map(|line| line.split('|').map(str::trim).collect::<Vec<_>>());
             let sides = lines.next().unwrap().into_iter().skip(3);
             report.sides =

@@ -242,7 +242,8 @@ impl Server {
 
 /// Builds a minimal `server.properties` without tuning, except that deleted segments are removed promptly.
 fn properties_text(plan: &Plan) -> String {
-    let (port, controller) = (plan.port, plan.port + 1);
+    let port = plan.port;
+    let controller = plan.port + 1;
     let (roles, listener) = match plan.is_broker {
         true => ("broker,controller", format!("PLAINTEXT://127.0.0.1:{port},")),
         false => ("controller", String::new()),

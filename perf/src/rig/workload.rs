@@ -149,8 +149,8 @@ impl Workload {
                 Ok(outcome)
             }
             Self::Fetch => {
-                let (batch, batches) =
-                    (Batch::of_size(FETCH_BATCH_SIZE), shape.fetch_size / FETCH_BATCH_SIZE);
+                let batch = Batch::of_size(FETCH_BATCH_SIZE);
+                let batches = shape.fetch_size / FETCH_BATCH_SIZE;
                 let responses_count = FETCHED_SIZE / shape.fetch_size;
                 produce::fill(at.clone(), &topic, batch.clone(), responses_count * batches)?;
                 wait_for_end(

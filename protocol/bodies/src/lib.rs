@@ -33,7 +33,8 @@ impl Tables {
     /// If the schema files cannot be read.
     #[must_use]
     pub fn read() -> Self {
-        let (mut by_name, mut by_key) = (BTreeMap::new(), BTreeMap::new());
+        let mut by_name = BTreeMap::new();
+        let mut by_key = BTreeMap::new();
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../schema");
         let entries = |folder: &Path| {
             let entries = std::fs::read_dir(folder).expect("a part of the repository");

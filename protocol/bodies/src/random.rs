@@ -46,7 +46,8 @@ impl Fill for Random<'_> {
     }
 
     fn number(&mut self, at: FieldPath<'_>, size: usize) -> i64 {
-        let (field, value) = (at.field(), self.0.next_u64() as i64);
+        let field = at.field();
+        let value = self.0.next_u64() as i64;
         if field.ty == Type::Primitive("float64".into()) {
             // Avoid NaN and both zeros.
             return ((value % 1000 + 1001) as f64 / 8.0).to_bits() as i64;

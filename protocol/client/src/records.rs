@@ -111,7 +111,8 @@ impl Connection {
         };
         if options.acks == 0 {
             self.send_without_response(&request, version)?;
-            let (base_offset, log_start_offset) = (Offset::NONE, Offset::NONE);
+            let base_offset = Offset::NONE;
+            let log_start_offset = Offset::NONE;
             return Ok(Produced { base_offset, log_append_time: Timestamp::NONE, log_start_offset });
         }
         let response = self.call(&request, version)?;
@@ -181,8 +182,11 @@ pub fn decode_committed(
     from: Offset,
     aborted: Vec<(Offset, ProducerId)>,
 ) -> Result<(Vec<FetchedRecord>, Offset), Error> {
-    let (mut scratch, mut aborted) = (Scratch::new(), Aborted::new(aborted));
-    let (mut records, mut next, mut plain) = (Vec::new(), from, Vec::new());
+    let mut scratch = Scratch::new();
+    let mut aborted = Aborted::new(aborted);
+    let mut records = Vec::new();
+    let mut next = from;
+    let mut plain = Vec::new();
     while !bytes.is_empty() {
         let batch = match MixedBatch::parse(bytes) {
             Err(LegacyError::Batch(BatchError::Torn { .. })) => break,

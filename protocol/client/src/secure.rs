@@ -194,7 +194,8 @@ impl Connection {
             return Error::of_code(response.error_code, Some(&message));
         }
         let version = self.version(ApiKey::SaslAuthenticate, i16::MAX)?;
-        let (mut began, mut lifetime_ms) = (Instant::now(), 0);
+        let mut began = Instant::now();
+        let mut lifetime_ms = 0;
         let mut send = |token: Vec<u8>| {
             began = Instant::now();
             let response = self.call(&SaslAuthenticateRequest { auth_bytes: token.into() }, version)?;
@@ -216,7 +217,8 @@ impl Connection {
             Method::External(spec) => {
                 let exchange =
                     login.mechanisms.provider().and_then(|provider| provider.client(spec, &login.host));
-                let (mut exchange, mut reply) = (exchange.map_err(Error::Sasl)?, Vec::new());
+                let mut exchange = exchange.map_err(Error::Sasl)?;
+                let mut reply = Vec::new();
                 while let Some(token) = exchange.step(&reply).map_err(Error::Sasl)? {
                     reply = send(token)?;
                 }

@@ -193,7 +193,8 @@ fn definition(out: &mut String, context: &Context<'_>, one: &Struct) {
             (Some(key), _) => format!(", record type {key}"),
             _ => String::new(),
         };
-        let (first, last) = (message.versions.first, message.versions.last);
+        let first = message.versions.first;
+        let last = message.versions.last;
         let flexible = match message.flexible {
             Versions::NONE => "never flexible".to_string(),
             versions => format!("flexible from {}", versions.first),
@@ -340,7 +341,8 @@ fn implementation(out: &mut String, context: &Context<'_>, one: &Struct) {
     }
     let flexible = context.flexible().and(one.versions);
     let check_versions = |error: &str| {
-        let (first, last) = (context.message.versions.first, context.message.versions.last);
+        let first = context.message.versions.first;
+        let last = context.message.versions.last;
         let test =
             if first == last { format!("v != {first}") } else { format!("!({first}..={last}).contains(&v)") };
         format!("if {test} {{ return Err({error}::UnsupportedVersion(v)); }}")
@@ -699,7 +701,8 @@ fn trait_implementation(out: &mut String, context: &Context<'_>) {
     let message = context.message;
     let name = context.struct_name(&message.name);
     let lifetime = context.lifetime(&message.name, "'a");
-    let (first, last) = (message.versions.first, message.versions.last);
+    let first = message.versions.first;
+    let last = message.versions.last;
     let flexible = match condition(message.flexible, message.versions) {
         None => "true".into(),
         Some(test) => test,

@@ -37,7 +37,8 @@ impl Table {
     /// those that are identical.
     fn collisions(&self) -> (BTreeSet<String>, BTreeSet<String>) {
         let [first, second] = &self.messages[..] else { return Default::default() };
-        let (mut differ, mut equal) = (BTreeSet::new(), BTreeSet::new());
+        let mut differ = BTreeSet::new();
+        let mut equal = BTreeSet::new();
         for one in &second.structs {
             if first.structs.iter().any(|other| other.name == one.name) {
                 if same(first, second, &one.name) { &mut equal } else { &mut differ }
@@ -173,7 +174,8 @@ impl Family {
         if !records.is_empty() {
             framed_records(&mut body, &records);
         }
-        let (keys, values) = (of_kind("coordinator-key"), of_kind("coordinator-value"));
+        let keys = of_kind("coordinator-key");
+        let values = of_kind("coordinator-value");
         if !keys.is_empty() {
             coordinator_keys(&mut body, &keys);
             let mut text = String::new();

@@ -91,7 +91,8 @@ fn read(out: &mut String, context: &Context<'_>, one: &Struct) {
     w(out, "#[inline]");
     w(out, &format!("fn read(r: &mut Reader<'a>, {v}: i16) -> Result<Self, DecodeError> {{"));
     if is_message {
-        let (first, last) = (context.message.versions.first, context.message.versions.last);
+        let first = context.message.versions.first;
+        let last = context.message.versions.last;
         w(out, &format!("if !({first}..={last}).contains(&v) {{"));
         w(out, "return Err(DecodeError::UnsupportedVersion(v)); }");
         if context.message.kind == "request" {

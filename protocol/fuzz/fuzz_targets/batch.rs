@@ -12,7 +12,8 @@ const BUDGET: u64 = 1 << 20;
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((&choice, bytes)) = bytes.split_first() else { return };
-    let (mut scratch, mut plain) = (Scratch::new(), Vec::new());
+    let mut scratch = Scratch::new();
+    let mut plain = Vec::new();
     let target = Codec::of_id(choice % 5).expect("there are five codecs");
 
     // As a log: any number of batches, of any format.

@@ -16,7 +16,8 @@ fuzz_target!(|bytes: &[u8]| {
     let r = &mut Reader::new(bytes);
     let Ok(header) = RequestHeader::decode(r) else { return };
     let Ok(key) = ApiKey::try_from(header.key) else { return };
-    let (body, version) = (r.rest(), header.version);
+    let body = r.rest();
+    let version = header.version;
     let name = format!("{}Request", key.name());
     let (_, check) = entries::ENTRIES.iter().find(|(one, _)| *one == name).expect("every API has a request");
     check(body, version);
@@ -34,7 +35,8 @@ fn agree<'a, V: Debug, T: Debug>(
     view: impl Fn(&mut Reader<'a>, i16) -> Result<V, DecodeError>,
     full: impl Fn(&mut Reader<'a>, i16) -> Result<T, DecodeError>,
 ) {
-    let (view_reader, full_reader) = (&mut Reader::new(body), &mut Reader::new(body));
+    let view_reader = &mut Reader::new(body);
+    let full_reader = &mut Reader::new(body);
     let (view, allocations, _) = entries::counted(|| view(view_reader, version));
     assert_eq!(allocations, 0);
     let full = full(full_reader, version);

@@ -150,7 +150,9 @@ pub fn parse(input: &[u8]) -> Result<(Message, usize), Error> {
         [] | [LEASE_ACK, ..] => Err(Error::Incomplete),
         [CALL, stream @ ..] => {
             let mut reader = Reader::new(stream)?;
-            let (target, operation, hash) = (reader.block()?, reader.block()?, reader.block()?);
+            let target = reader.block()?;
+            let operation = reader.block()?;
+            let hash = reader.block()?;
             let call = match (target, i32::from_be_bytes(operation)) {
                 (REGISTRY, 1) => Some(Call::ListBindings),
                 (REGISTRY, 2) => Some(Call::Lookup(text(&reader.value()?).unwrap_or_default())),

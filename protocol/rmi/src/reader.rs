@@ -136,7 +136,8 @@ impl<'a> Reader<'a> {
             while self.block.is_empty() {
                 self.block = self.maybe_block()?.ok_or(Error::Malformed("block data expected"))?;
             }
-            (*byte, self.block) = (self.block[0], &self.block[1..]);
+            *byte = self.block[0];
+            self.block = &self.block[1..];
         }
         Ok(bytes)
     }
@@ -184,7 +185,8 @@ impl<'a> Reader<'a> {
     }
 
     fn with_handle(&mut self, read: impl FnOnce(&mut Self) -> Result<Value, Error>) -> Result<Value, Error> {
-        let (index, outer) = (self.new_handle(), std::mem::replace(&mut self.deepest, self.depth));
+        let index = self.new_handle();
+        let outer = std::mem::replace(&mut self.deepest, self.depth);
         let value = read(self)?;
         self.handles[index] = Handle::Value(value.clone(), self.deepest - self.depth);
         self.deepest = self.deepest.max(outer);
@@ -214,14 +216,17 @@ impl<'a> Reader<'a> {
     }
 
     fn new_class(&mut self, tag: u8) -> Result<Rc<Class>, Error> {
-        let (index, mut fields) = (self.new_handle(), Vec::new());
+        let index = self.new_handle();
+        let mut fields = Vec::new();
         let (name, flags) = if tag == PROXY_DESCRIPTOR {
             for _interface in 0..u32::from_be_bytes(self.raw()?) {
                 self.short_text()?;
             }
             ("$Proxy".into(), 0)
         } else {
-            let (name, _version, [flags]) = (self.short_text()?, self.raw::<8>()?, self.raw()?);
+            let name = self.short_text()?;
+            let _version = self.raw::<8>()?;
+            let [flags] = self.raw()?;
             for _ in 0..u16::from_be_bytes(self.raw()?) {
                 let [code] = self.raw()?;
                 fields.push((code, self.short_text()?));
@@ -339,7 +344,8 @@ fn decode(mut bytes: &[u8]) -> Result<Rc<str>, Error> {
     if let Ok(text) = str::from_utf8(bytes) {
         return Ok(text.into());
     }
-    let (mut units, low) = (Vec::new(), |byte: u8| u16::from(byte & 0x3f));
+    let mut units = Vec::new();
+    let low = |byte: u8| u16::from(byte & 0x3f);
     loop {
         let (unit, size) = match *bytes {
             [] => return Ok(String::from_utf16_lossy(&units).into()),

@@ -75,7 +75,8 @@ impl GzipState {
                 self.crc.reset();
                 self.phase = Phase::InMember;
             }
-            let (in_before, out_before) = (inflate.0.total_in(), inflate.0.total_out());
+            let in_before = inflate.0.total_in();
+            let out_before = inflate.0.total_out();
             let status = inflate
                 .0
                 .decompress(input, &mut out[filled..], FlushDecompress::None)

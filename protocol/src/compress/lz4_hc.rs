@@ -34,7 +34,9 @@ impl Chains {
         self.heads.fill(NO_POSITION);
         self.previous.clear();
         self.previous.resize(input.len(), NO_POSITION);
-        let (mut at, mut written, mut known) = (0, 0, 0);
+        let mut at = 0;
+        let mut written = 0;
+        let mut known = 0;
         let start_end = input.len().saturating_sub(MATCH_START_MARGIN);
         while at < start_end {
             let Some(mut found) = self.longest(input, at, &mut known) else {

@@ -49,7 +49,8 @@ impl ZstdState {
             let mut sink = OutBuffer::around(&mut out[filled..]);
             let hint =
                 context.0.decompress_stream(&mut sink, &mut source).map_err(|_| DecompressError::Corrupt)?;
-            let (read, written) = (source.pos(), sink.pos());
+            let read = source.pos();
+            let written = sink.pos();
             *input = &input[read..];
             filled += written;
             self.in_frame = hint != 0;

@@ -280,7 +280,8 @@ impl<'a> BatchView<'a> {
 
     /// Computes the checksum and compares.
     pub fn check_crc(&self) -> Result<(), BatchError> {
-        let (stored, computed) = (self.crc(), crate::crc::crc32c(&self.bytes[ATTRIBUTES_AT..]));
+        let stored = self.crc();
+        let computed = crate::crc::crc32c(&self.bytes[ATTRIBUTES_AT..]);
         if stored == computed { Ok(()) } else { Err(BatchError::Crc { stored, computed }) }
     }
 

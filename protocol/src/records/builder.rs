@@ -80,8 +80,9 @@ impl BatchBuilder {
     /// The idempotent producer and the sequence number of the first record.
     #[must_use]
     pub fn producer(mut self, id: ProducerId, epoch: ProducerEpoch, base_sequence: i32) -> Self {
-        (self.fields.producer_id, self.fields.producer_epoch, self.fields.base_sequence) =
-            (id, epoch, base_sequence);
+        self.fields.producer_id = id;
+        self.fields.producer_epoch = epoch;
+        self.fields.base_sequence = base_sequence;
         self
     }
 

@@ -253,7 +253,8 @@ pub fn rewrite(
     if bytes.len() > rules.batch_size_max {
         return Err(Reject::TooLarge(bytes.len()));
     }
-    (verdict.batch_size, verdict.rewrite) = (bytes.len(), Rewrite::Nothing);
+    verdict.batch_size = bytes.len();
+    verdict.rewrite = Rewrite::Nothing;
     Ok((bytes, verdict))
 }
 

@@ -136,7 +136,9 @@ impl<'t> Cursor<'t> {
 
 fn unbase64(text: &str) -> Vec<u8> {
     const LETTERS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let (mut out, mut bits, mut count) = (Vec::new(), 0u32, 0);
+    let mut out = Vec::new();
+    let mut bits = 0u32;
+    let mut count = 0;
     for byte in text.bytes().filter(|&byte| byte != b'=') {
         bits = (bits << 6) | LETTERS.iter().position(|&letter| letter == byte).unwrap() as u32;
         count += 6;

@@ -49,11 +49,13 @@ fn metadata_records_have_kafkas_frame() {
 fn coordinator_records_have_kafkas_frames() {
     macro_rules! check {
         ($family:ident, $key:literal, $value:literal, $version:literal) => {{
-            let (key_bytes, value_bytes) = (unhex($key), unhex($value));
+            let key_bytes = unhex($key);
+            let value_bytes = unhex($value);
             let key = $family::Key::decode_framed(&key_bytes).unwrap();
             let (value, version) = $family::Value::decode_framed(key.type_id(), &value_bytes).unwrap();
             assert_eq!((version, value.type_id()), ($version, key.type_id()));
-            let (mut key_again, mut value_again) = (Vec::new(), Vec::new());
+            let mut key_again = Vec::new();
+            let mut value_again = Vec::new();
             key.into_owned().encode_framed(&mut key_again).unwrap();
             value.into_owned().encode_framed(&mut value_again, version).unwrap();
             assert_eq!((hex(&key_again).as_str(), hex(&value_again).as_str()), ($key, $value));

@@ -43,7 +43,8 @@ fn views_reject_the_same_input_as_full_decoding() {
         let mut bytes = random::body(&tables["FetchRequest"], v, &mut rng);
         let at = rng.below(bytes.len() as u64) as usize;
         bytes[at] = rng.next_u64() as u8;
-        let (r, s) = (&mut Reader::new(&bytes), &mut Reader::new(&bytes));
+        let r = &mut Reader::new(&bytes);
+        let s = &mut Reader::new(&bytes);
         let view = fetch::FetchRequestView::decode(r, v);
         let full = fetch::FetchRequest::decode(s, v);
         assert_eq!(view.map(drop), full.map(drop));
@@ -183,7 +184,8 @@ fn describe_configs_writer_writes_what_full_encoding_writes() {
             let bytes = random::body(&tables["DescribeConfigsResponse"], v, &mut rng);
             let full = DescribeConfigsResponse::decode(&mut Reader::new(&bytes), v).unwrap();
             let mut out = Vec::new();
-            let (throttle, count) = (full.throttle_time_ms, full.results.len());
+            let throttle = full.throttle_time_ms;
+            let count = full.results.len();
             let mut writer = DescribeConfigsResponseWriter::begin(&mut out, v, throttle, count).unwrap();
             for result in &full.results {
                 let error = (result.error_code, result.error_message.as_deref());

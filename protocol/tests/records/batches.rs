@@ -86,7 +86,8 @@ fn header_updates_keep_the_crc_valid() {
             (TimestampType::LogAppendTime, Timestamp(12_345))
         );
         assert_eq!(batch.check_crc(), Ok(()));
-        let (payload, flags) = (batch.payload().to_vec(), batch.attributes());
+        let payload = batch.payload().to_vec();
+        let flags = batch.attributes();
         set_producer(&mut bytes, ProducerId(1 << 40), ProducerEpoch(3), 9);
         let batch = BatchView::parse(&bytes).unwrap();
         let producer = (batch.producer_id(), batch.producer_epoch(), batch.base_sequence());

@@ -38,7 +38,8 @@ fn unpack(
 
 #[test]
 fn every_codec_and_level_round_trips() {
-    let (mut rng, mut scratch) = (Rng::new(11), Scratch::new());
+    let mut rng = Rng::new(11);
+    let mut scratch = Scratch::new();
     let samples: Vec<_> = [0, 1, 5, 12, 13, 100, 1000, 32_768, 65_536, 65_537, 300_000]
         .into_iter()
         .map(|size| sample(&mut rng, size))
@@ -93,7 +94,8 @@ fn compression_levels_are_clamped() {
 
 #[test]
 fn truncated_stream_is_corrupt_or_yields_a_prefix() {
-    let (mut rng, mut scratch) = (Rng::new(13), Scratch::new());
+    let mut rng = Rng::new(13);
+    let mut scratch = Scratch::new();
     for size in [50, 3000, 70_000] {
         let input = sample(&mut rng, size);
         for codec in &CODECS[1..] {
@@ -112,7 +114,8 @@ fn truncated_stream_is_corrupt_or_yields_a_prefix() {
 
 #[test]
 fn corrupt_streams_never_panic_or_exceed_the_budget() {
-    let (mut rng, mut scratch) = (Rng::new(14), Scratch::new());
+    let mut rng = Rng::new(14);
+    let mut scratch = Scratch::new();
     let input = sample(&mut rng, 5000);
     for codec in CODECS {
         let mut packed = Vec::new();

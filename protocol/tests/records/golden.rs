@@ -71,7 +71,9 @@ impl Golden {
 /// Bytes in base64; `None` for null.
 pub fn base64(text: &Value) -> Option<Vec<u8>> {
     const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let (mut bits, mut held, mut bytes) = (0u32, 0, Vec::new());
+    let mut bits = 0u32;
+    let mut held = 0;
+    let mut bytes = Vec::new();
     for digit in text.as_str()?.bytes().filter(|&digit| digit != b'=') {
         bits = bits << 6 | DIGITS.iter().position(|&known| known == digit).unwrap() as u32;
         held += 6;

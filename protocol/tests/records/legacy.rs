@@ -11,7 +11,8 @@ fn old() -> Vec<Golden> {
 
 #[test]
 fn records_of_formats_0_and_1_match_kafkas_decoding() {
-    let (mut scratch, mut buffer) = (Scratch::new(), Vec::new());
+    let mut scratch = Scratch::new();
+    let mut buffer = Vec::new();
     for golden in old() {
         let name = golden.name();
         let message = LegacyMessage::parse(&golden.bytes).unwrap();
@@ -54,7 +55,9 @@ fn log_may_mix_message_formats() {
 
 #[test]
 fn hostile_messages_are_errors() {
-    let (mut rng, mut scratch, mut buffer) = (Rng::new(21), Scratch::new(), Vec::new());
+    let mut rng = Rng::new(21);
+    let mut scratch = Scratch::new();
+    let mut buffer = Vec::new();
     for golden in old() {
         for cut in 0..golden.bytes.len() {
             assert!(LegacyMessage::parse(&golden.bytes[..cut]).is_err());

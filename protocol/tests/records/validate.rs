@@ -373,7 +373,8 @@ fn recompression_may_make_a_batch_too_large() {
 
 #[test]
 fn hostile_batches_never_panic() {
-    let (mut rng, mut scratch) = (Rng::new(31), Scratch::new());
+    let mut rng = Rng::new(31);
+    let mut scratch = Scratch::new();
     let all_rules = [
         rules(),
         ValidateRules { compacted: true, target: Some(Compression::NONE), ..rules() },

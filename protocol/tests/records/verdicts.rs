@@ -47,7 +47,8 @@ impl<'a> Case<'a> {
         }
         let rejects =
             rejects.split(',').filter(|index| !index.is_empty()).map(|index| index.parse().unwrap());
-        let (rejects, stored) = (rejects.collect(), (stored != "-").then(|| hex(stored)));
+        let rejects = rejects.collect();
+        let stored = (stored != "-").then(|| hex(stored));
         Self { topic, rules, batch: hex(batch), code: code.parse().unwrap(), rejects, stored }
     }
 }
@@ -108,7 +109,8 @@ fn validation_matches_kafkas_recorded_results() {
     let packed = include_bytes!("../data/records/verdicts.tsv.gz");
     flate2::read::GzDecoder::new(&packed[..]).read_to_string(&mut text).unwrap();
     let mut scratch = Scratch::new();
-    let (mut seen, mut differing) = (BTreeMap::new(), Vec::new());
+    let mut seen = BTreeMap::new();
+    let mut differing = Vec::new();
     for line in text.lines() {
         let case = Case::parse(line);
         // Kafka authorizes the transactional id before it validates the batch.

@@ -72,7 +72,8 @@ fuzz_target!(|bytes: &[u8]| {
         fx.clear();
         now.mono.0 += 900_000_000;
         let Some((&[key, version], body)) = next().and_then(<[u8]>::split_first_chunk) else { break };
-        let (key, version) = (KEYS[usize::from(key) % KEYS.len()], i16::from(version as i8));
+        let key = KEYS[usize::from(key) % KEYS.len()];
+        let version = i16::from(version as i8);
         let _ = decode_response(key, version, &Bytes::copy_from_slice(body), "CONTROLLER");
         if let Some(Ok(Inbound::Request(request))) = decode_request(key, version, body) {
             let (key, version) = key_and_version(&request);

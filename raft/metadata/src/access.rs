@@ -199,7 +199,8 @@ pub struct QuotaKey {
 /// user with client id, then user, then client id. A name takes precedence over the default.
 #[must_use]
 pub fn quota_of(image: &Image, key: &str, user: &str, client_id: &str) -> Option<(QuotaKey, f64)> {
-    let (one, any) = (|name: &str| Some(Some(name.to_owned())), Some(None));
+    let one = |name: &str| Some(Some(name.to_owned()));
+    let any = Some(None);
     let candidates = [
         (one(user), one(client_id)),
         (one(user), any.clone()),
@@ -256,7 +257,8 @@ mod tests {
         assert_eq!(quota_of(&image, "k", "u", "c"), None);
         for (rank, (parts, shared)) in all.iter().enumerate().rev() {
             let parts = parts.iter().map(|(kind, name)| ((*kind).to_owned(), name.map(str::to_owned)));
-            let (key, value) = ("k".to_owned(), Some(rank as f64));
+            let key = "k".to_owned();
+            let value = Some(rank as f64);
             image.apply(&Record::ClientQuota { entity: QuotaEntity::new(parts), key, value }).unwrap();
             let (payer, value) = quota_of(&image, "k", "u", "c").unwrap();
             assert_eq!(

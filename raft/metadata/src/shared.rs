@@ -124,7 +124,8 @@ impl<K: Ord, V> SharedMap<K, V> {
         if self.ptr_eq(newer) {
             return;
         }
-        let (mut a, mut b) = ((0, 0), (0, 0));
+        let mut a = (0, 0);
+        let mut b = (0, 0);
         loop {
             let chunk_a = self.chunks.get(a.0);
             let chunk_b = newer.chunks.get(b.0);
@@ -279,7 +280,8 @@ mod tests {
             let mut map = SharedMap::new();
             let mut model = BTreeMap::new();
             for _ in 0..30 {
-                let (map_before, model_before) = (map.clone(), model.clone());
+                let map_before = map.clone();
+                let model_before = model.clone();
                 for _ in 0..rng.below(200) {
                     let key = rng.below(900);
                     match rng.below(5) {
@@ -311,7 +313,8 @@ mod tests {
                 let mut expected = Vec::new();
                 for key in model_before.keys().chain(model.keys()).collect::<std::collections::BTreeSet<_>>()
                 {
-                    let (before, after) = (model_before.get(key).copied(), model.get(key).copied());
+                    let before = model_before.get(key).copied();
+                    let after = model.get(key).copied();
                     if before != after {
                         expected.push((*key, before, after));
                     }

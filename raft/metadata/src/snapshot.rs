@@ -45,7 +45,8 @@ impl Image {
         }
         for (resource, configs) in self.other_configs().iter() {
             for (key, value) in &**configs {
-                let (resource, key) = (resource.clone(), key.clone());
+                let resource = resource.clone();
+                let key = key.clone();
                 records.push(Record::Config { resource, key, value: Some(value.clone()) });
             }
         }

@@ -281,7 +281,8 @@ pub fn decode_response(
             let p = x.topics.iter().flat_map(|t| &t.partitions).next();
             let nodes = x.node_endpoints.iter().map(|e| (e.node_id, &e.host, Some(e.port)));
             or_top_level_error(x.error_code, p, |p| {
-                let (leader, epoch) = (p.current_leader.leader_id, p.current_leader.leader_epoch);
+                let leader = p.current_leader.leader_id;
+                let epoch = p.current_leader.leader_epoch;
                 Response::FetchSnapshot(FetchedSnapshot {
                     at: leader_status(p.error_code, leader, epoch, nodes, listener),
                     snapshot: position(p.snapshot_id.epoch, p.snapshot_id.end_offset),
@@ -363,7 +364,8 @@ fn fetched<'a>(
     nodes: impl Iterator<Item = (i32, &'a Cow<'a, str>, Option<u16>)>,
     listener: &str,
 ) -> Fetched {
-    let (diverging, snapshot) = (p.diverging_epoch, p.snapshot_id);
+    let diverging = p.diverging_epoch;
+    let snapshot = p.snapshot_id;
     Fetched {
         at: leader_status(
             p.error_code,

@@ -416,7 +416,8 @@ fn encode_fetched(out: &mut Vec<u8>, version: i16, x: &Fetched, listener: &str) 
     };
     if version >= 12 {
         let none = position(-1, -1);
-        let (diverging, snapshot) = (x.diverging.unwrap_or(none), x.snapshot.unwrap_or(none));
+        let diverging = x.diverging.unwrap_or(none);
+        let snapshot = x.snapshot.unwrap_or(none);
         partition.diverging_epoch =
             fetch::EpochEndOffset { epoch: diverging.epoch.0, end_offset: diverging.end.0 };
         partition.snapshot_id = fetch::SnapshotId { epoch: snapshot.epoch.0, end_offset: snapshot.end.0 };

@@ -29,7 +29,8 @@ const VERSIONS_COUNT: usize = 24;
 /// Above the highest API key.
 const KEYS_COUNT: usize = 128;
 const _: () = {
-    let (all, mut place) = (ApiKey::all(), 0);
+    let all = ApiKey::all();
+    let mut place = 0;
     while place < all.len() {
         assert!((all[place].max as usize) < VERSIONS_COUNT && (all[place].key as usize) < KEYS_COUNT);
         place += 1;
@@ -676,7 +677,8 @@ const BUCKETS_COUNT: usize = 128;
 
 /// [`bucket_of`] for times up to a millisecond and sizes up to a kilobyte, at half its cost.
 static SMALL_BUCKETS: [u8; 1024] = {
-    let (mut buckets, mut value) = ([0; 1024], 0);
+    let mut buckets = [0; 1024];
+    let mut value = 0;
     while value < buckets.len() {
         buckets[value] = bucket_of(value as u64) as u8;
         value += 1;
@@ -775,7 +777,8 @@ mod tests {
         let powers = (0..33).flat_map(|power| [(1_u64 << power) - 1, 1 << power, (1 << power) + 1]);
         for value in (0..100).chain(powers) {
             let bucket = bucket_of(value);
-            let (start, end) = (start_of(bucket), start_of(bucket + 1));
+            let start = start_of(bucket);
+            let end = start_of(bucket + 1);
             assert!((start..end).contains(&value), "{value} in {start}..{end}");
             let mut histogram = Histogram::default();
             histogram.record(value);
@@ -788,7 +791,8 @@ mod tests {
     #[test]
     fn metrics_of_a_deleted_topic_stay_in_the_total() {
         let mut topics = Topics::default();
-        let (a, b) = (topics.enter(&"a".into()), topics.enter(&"b".into()));
+        let a = topics.enter(&"a".into());
+        let b = topics.enter(&"b".into());
         topics.of(a).bytes_in = 5;
         topics.of(b).bytes_in = 7;
         topics.leave(a);

@@ -319,8 +319,10 @@ mod tests {
     /// and each write with its result.
     fn run(is_added: bool, script: &str) -> String {
         let timeout = VerificationTimeout { backoff_ms: 20, wait_ms_max: 50 };
-        let (mut verifier, mut log) = (TxnVerifier::new(timeout), String::new());
-        let (mut now, mut sent) = (Mono(0), 0);
+        let mut verifier = TxnVerifier::new(timeout);
+        let mut log = String::new();
+        let mut now = Mono(0);
+        let mut sent = 0;
         let transaction = AddPartitionsToTxnTransaction { verify_only: !is_added, ..Default::default() };
         for step in script.split(' ') {
             let mut decided = Vec::new();

@@ -169,7 +169,8 @@ pub fn offsets_deleted(group: &str, reason: &'static str, tombstones: &[Record])
 }
 
 fn with_offsets(event: LogEvent, tombstones: &[Record]) -> Option<LogEvent> {
-    let (mut topics, mut count) = (BTreeSet::new(), 0);
+    let mut topics = BTreeSet::new();
+    let mut count = 0;
     for record in tombstones {
         if let Record::OffsetCommit(key, _) = record {
             topics.insert(&*key.topic);

@@ -227,7 +227,8 @@ impl Groups {
             out.push(Output::Response(request_id, rejection));
             return;
         }
-        let (was_held, first_write) = (self.held.contains_key(&*name), WriteId(self.written.0 + 1));
+        let was_held = self.held.contains_key(&*name);
+        let first_write = WriteId(self.written.0 + 1);
         let reads_committed = request.reads_committed();
         // Resuming a loaded group may write records. A read of committed state skips this step, so that it
         // cannot fail with that write.
@@ -370,7 +371,8 @@ impl Groups {
             // about to be replaced, so its pending requests are rejected.
             if let Some(Group::Classic(group)) = self.group_mut(before.group()) {
                 group.reject_waiting(ErrorCode::CoordinatorNotAvailable, out);
-                (rollback.was_classic, rollback.has_lost_assignment) = (true, false);
+                rollback.was_classic = true;
+                rollback.has_lost_assignment = false;
             }
         }
         match before {
@@ -513,7 +515,8 @@ impl Groups {
 
     /// Writes tombstones that need not be atomic, in writes small enough for the topic.
     pub(crate) fn write_in_chunks(&mut self, records: Vec<Record>, out: &mut Vec<Output>) {
-        let (mut batch, mut size) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut size = 0;
         for record in records {
             // 400 bytes allow for the rest of the key: a topic name or member id, and a few integers.
             size += record.group().len() + 400;

@@ -103,7 +103,8 @@ impl OpenOffsets {
     /// Removes all pending offsets of the partition, as its tombstone requires.
     pub fn remove(&mut self, topic: &str, partition: i32) -> Undo {
         let Some(Partition { open, superseded }) = self.get(topic, partition) else { return Undo::default() };
-        let (producers, superseded): (Vec<ProducerId>, _) = (open.keys().copied().collect(), *superseded);
+        let producers: Vec<ProducerId> = open.keys().copied().collect();
+        let superseded = *superseded;
         let remove = |producer| (producer, self.replace(producer, topic, partition, None));
         Undo { superseded, open: producers.into_iter().map(remove).collect() }
     }
@@ -198,10 +199,12 @@ mod tests {
     #[test]
     fn pending_transactional_offsets_match_a_model_under_random_changes_and_rollbacks() {
         let mut rng = Rng::new(1);
-        let (mut offsets, mut model) = (OpenOffsets::default(), Vec::<(ProducerId, i64, bool)>::new());
+        let mut offsets = OpenOffsets::default();
+        let mut model = Vec::<(ProducerId, i64, bool)>::new();
         let mut history = Vec::new();
         for offset in 0..5_000 {
-            let (producer, before) = (ProducerId(rng.below(4) as i64), model.clone());
+            let producer = ProducerId(rng.below(4) as i64);
+            let before = model.clone();
             let undo = match rng.below(12) {
                 0..5 => {
                     model.retain(|open| open.0 != producer);
@@ -217,7 +220,8 @@ mod tests {
                     offsets.remove("t", 0)
                 }
                 7..10 => {
-                    let (is_committed, mut expected) = (rng.below(3) > 0, None);
+                    let is_committed = rng.below(3) > 0;
+                    let mut expected = None;
                     if let Some(at) = model.iter().position(|open| open.0 == producer)
                         && let (_, offset, false) = model.remove(at)
                         && is_committed

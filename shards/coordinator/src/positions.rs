@@ -123,7 +123,8 @@ mod tests {
 
     #[test]
     fn committed_offsets_listed_in_slices_of_any_size_appear_exactly_once() {
-        let (mut groups, mut expected) = (Groups::new(Rng::new(1)), Vec::new());
+        let mut groups = Groups::new(Rng::new(1));
+        let mut expected = Vec::new();
         for (group, topic) in [("", "t"), ("a", "t"), ("a", "u"), ("b", "s")] {
             let offsets = (0..7).map(|partition| (partition, OffsetCommitValue::default()));
             groups
@@ -136,9 +137,12 @@ mod tests {
             expected.extend((0..7).map(|partition| format!("{group} {topic} {partition}")));
         }
         for size in 1..60 {
-            let (mut next, mut found) = (Some(Cursor::default()), Vec::new());
+            let mut next = Some(Cursor::default());
+            let mut found = Vec::new();
             while let Some(from) = next {
-                let (mut slice, mut budget, before) = (Positions::default(), size, found.len());
+                let mut slice = Positions::default();
+                let mut budget = size;
+                let before = found.len();
                 next = groups.positions(&from, &mut budget, &mut slice);
                 for TopicPosition { group, topic, commits, .. } in slice.topics {
                     found.extend(commits.iter().map(|it| format!("{group} {topic} {}", it.partition)));

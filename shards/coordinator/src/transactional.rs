@@ -103,7 +103,8 @@ impl Groups {
         let replaced = offsets.iter().filter(|(key, value)| self.has_only_deleted_offsets(world, key, value));
         let tombstones = replaced.map(|(key, _)| Record::OffsetCommit(key.clone(), None)).collect();
         self.write_in_chunks(tombstones, out);
-        let (mut records, mut undo) = (Vec::new(), Vec::new());
+        let mut records = Vec::new();
+        let mut undo = Vec::new();
         for (key, value) in offsets {
             records.push(Record::OffsetCommit(key.clone(), Some(value.clone())));
             undo.push(Before::Offset(self.apply_in_transaction(producer, key, value)));

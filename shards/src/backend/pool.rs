@@ -154,7 +154,8 @@ mod tests {
             pools.start(FileTask::new(Token::NONE, file, fd, FileOp::Sync), Arc::clone(finished));
         };
         let bell = Arc::new(Bell::new().unwrap());
-        let (stuck, free) = (finished(&Arc::new(Bell::new().unwrap())), finished(&bell));
+        let stuck = finished(&Arc::new(Bell::new().unwrap()));
+        let free = finished(&bell);
         // The only thread of device 1 blocks when it delivers its result.
         let hang = stuck.queued();
         bell.begin_sleep();
@@ -176,7 +177,8 @@ mod tests {
             pools.start(FileTask::new(Token::NONE, file, fd, op), Arc::clone(finished));
         };
         let bell = Arc::new(Bell::new().unwrap());
-        let (large, small) = (finished(&Arc::new(Bell::new().unwrap())), finished(&bell));
+        let large = finished(&Arc::new(Bell::new().unwrap()));
+        let small = finished(&bell);
         // A thread that has made a large write blocks when it delivers the result.
         let hang = large.queued();
         bell.begin_sleep();

@@ -272,7 +272,8 @@ impl Ring {
     fn reap(&mut self, ready: &mut Vec<Ready>) {
         loop {
             let Some(entry) = self.ring.completion().next() else { return };
-            let (data, result) = (entry.user_data(), entry.result());
+            let data = entry.user_data();
+            let result = entry.result();
             let is_armed = cqueue::more(entry.flags());
             match data {
                 IGNORED => {}
@@ -310,7 +311,8 @@ impl Ring {
         match wait {
             Wait::No | Wait::Until(Mono::NEVER) => {
                 let queued = self.ring.submission().len() as u32;
-                let (want, flags) = (u32::from(wait != Wait::No), EnterFlags::GETEVENTS | self.wait_flags);
+                let want = u32::from(wait != Wait::No);
+                let flags = EnterFlags::GETEVENTS | self.wait_flags;
                 // SAFETY: no argument is passed, and the entries submitted obey `push`.
                 unsafe { self.ring.submitter().enter::<libc::sigset_t>(queued, want, flags.bits(), None) }
             }
@@ -630,7 +632,8 @@ mod tests {
         let file = storage::FileHandle::new(path.clone());
         let index = ring.slot();
         let task = FileTask::new(broker::messages::ids::Token::NONE, file, open.as_raw_fd(), FileOp::Sync);
-        (ring.slots[index as usize].task, ring.in_flight) = (Some(task), 1);
+        ring.slots[index as usize].task = Some(task);
+        ring.in_flight = 1;
         assert!(ring.complete_slot(index, -libc::ECANCELED).is_none());
         let mut ready = Vec::new();
         while ring.in_flight() > 0 {
@@ -651,7 +654,8 @@ mod tests {
         assert_eq!(write().expect("the send buffer has space"), 4);
         let refusal = std::iter::repeat_with(write).find_map(Result::err);
         assert_eq!(refusal.map(|error| error.kind()), Some(ErrorKind::WouldBlock));
-        let (mut ready, mut bytes) = (Vec::new(), [0; 4]);
+        let mut ready = Vec::new();
+        let mut bytes = [0; 4];
         reader.read_exact(&mut bytes).expect("they were written");
         assert!(ring.peek() && &bytes == b"abcd");
         ring.enter(Wait::Until(Mono::NEVER), &mut ready).expect("the ring works");

@@ -65,7 +65,8 @@ impl Run {
         let host = Rc::clone(&loops[0].backend.host);
         loops[0].sockets.schedule.is_first_come = self.is_first_come;
         loops[1].sockets.schedule.is_first_come = self.is_first_come;
-        let (mut rng, stops_at) = (Rng::new(self.seed), START.after_ms(self.ms));
+        let mut rng = Rng::new(self.seed);
+        let stops_at = START.after_ms(self.ms);
         let span = |ms: &Range<i64>| START.after_ms(ms.start)..START.after_ms(ms.end);
         host.borrow_mut().disk_stalls = self.disk_stalls.iter().map(span).collect();
         host.borrow_mut().pauses = self.pauses.iter().rev().map(span).collect();
@@ -74,7 +75,8 @@ impl Run {
             let starts_at = Mono(START.0 + MS / 10 + rng.below(MS));
             host.borrow_mut().clients.push(Client::new(*kind, rng.below(u64::MAX), starts_at, stops_at));
             let socket = OwnedFd::from(std::fs::File::open("/dev/null").expect("a descriptor"));
-            let (listener, address) = (ListenerId(0), SocketAddr::from(([127, 0, 0, 1], 1)));
+            let listener = ListenerId(0);
+            let address = SocketAddr::from(([127, 0, 0, 1], 1));
             loops[0].inbox.put(Command::Open {
                 transport: socket.into(),
                 listener,
@@ -132,7 +134,8 @@ fn two_loops() -> [Loop<Server, Kernel>; 2] {
     [0, 1].map(|core| Channels::new(CoreId(core), &wiring)).map(|mut channels| {
         channels.connect(&wiring);
         let core = channels.me().0;
-        let (bell, inbox) = (bells[usize::from(core)].clone(), hosts[usize::from(core)].inbox.clone());
+        let bell = bells[usize::from(core)].clone();
+        let inbox = hosts[usize::from(core)].inbox.clone();
         let host = Rc::new(RefCell::new(kernel::Host::default()));
         host.borrow_mut().now = START;
         let buffers = Buffers::new(Budget::new(u64::MAX));
@@ -160,7 +163,8 @@ fn two_loops() -> [Loop<Server, Kernel>; 2] {
 /// come. Only time beyond an equal share for each connection is not owed: first come gives nearly all of it
 /// to the most expensive requests. Clients share what the followers leave.
 fn check_against_first_come(run: &Run) -> Outcome {
-    let (fair, first_come) = (run.run(), run.first_come().run());
+    let fair = run.run();
+    let first_come = run.first_come().run();
     for (one, other) in fair.0.iter().zip(&first_come.0) {
         assert!(one.responses.iter().zip(&other.responses).all(|(one, other)| one == other), "{run:?}");
     }
@@ -169,7 +173,8 @@ fn check_against_first_come(run: &Run) -> Outcome {
         let shared_ns =
             total_ns.saturating_sub(if kind == Kind::Follower { 0 } else { fair.served_ns(Kind::Follower) });
         let equal_ns = shared_ns * fair.of(kind).count() as u64 / run.kinds.len() as u64;
-        let (got_ns, owed_ns) = (fair.served_ns(kind), first_come.served_ns(kind).min(equal_ns));
+        let got_ns = fair.served_ns(kind);
+        let owed_ns = first_come.served_ns(kind).min(equal_ns);
         assert!(got_ns * 2 >= owed_ns, "{kind:?} got {got_ns} of {owed_ns} ns: {run:?}");
     }
     fair

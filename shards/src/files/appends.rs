@@ -340,7 +340,8 @@ impl Appends {
                 backlog.waiting.pop_front();
                 continue;
             };
-            let (device, is_large) = (disk::device_of(&next.file), next.size > SMALL_SIZE_MAX);
+            let device = disk::device_of(&next.file);
+            let is_large = next.size > SMALL_SIZE_MAX;
             if is_large {
                 let large = self.large_writes.entry(device).or_default();
                 if large.in_flight_count == LARGE_IN_FLIGHT_MAX {
@@ -418,7 +419,8 @@ impl Appends {
             return Some(Stop::Failed(IoFailure::Broken(libc::EBADF)));
         };
         let from = group[0].position + group[0].done as u64;
-        let (mut written, mut stop) = (0, None);
+        let mut written = 0;
+        let mut stop = None;
         while written < size && stop.is_none() {
             match self.write_once(fd, group, from + written as u64, size - written, io) {
                 Ok(0) => stop = Some(Stop::Failed(IoFailure::Broken(libc::EIO))),
@@ -461,7 +463,8 @@ impl Appends {
             many = [IoSlice::new(&[]); SLICES_MAX];
             &mut many
         };
-        let (mut count, mut left) = (0, size_max);
+        let mut count = 0;
+        let mut left = size_max;
         for append in group {
             count += gather(&append.buffers, append.done, left, &mut slices[count..]);
             left = left.saturating_sub(append.size - append.done);
@@ -469,7 +472,8 @@ impl Appends {
                 break;
             }
         }
-        let (file, backend) = (&group[0].file, &mut *io.backend);
+        let file = &group[0].file;
+        let backend = &mut *io.backend;
         let Some(_extents) = disk::try_lock_extents(file) else {
             return Err(io::ErrorKind::WouldBlock.into());
         };
@@ -501,7 +505,8 @@ fn lane_of(size: usize) -> usize {
 /// The size of an append's next slice, and whether more follows. It exceeds `allowance` by less than
 /// [`SMALL_SIZE_MAX`].
 fn slice_size(append: &Append, allowance: usize) -> (usize, bool) {
-    let (from, left) = (append.position + append.done as u64, append.size - append.done);
+    let from = append.position + append.done as u64;
+    let left = append.size - append.done;
     let end = (from + allowance as u64).next_multiple_of(SMALL_SIZE_MAX as u64);
     let size = (end - from) as usize;
     if left <= size.max(SMALL_SIZE_MAX) { (left, false) } else { (size, true) }

@@ -138,7 +138,8 @@ impl Gate {
         closer: &Arc<Closer>,
         log: impl Fn(LogLine) + Send + 'static,
     ) -> io::Result<()> {
-        let (gate, closer) = (Arc::clone(self), Arc::clone(closer));
+        let gate = Arc::clone(self);
+        let closer = Arc::clone(closer);
         let work = move || {
             // At a lower priority, this thread could stay preempted with a lock that an append needs.
             sys::thread::run_without_preempting();

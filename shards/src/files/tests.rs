@@ -345,7 +345,8 @@ fn reading_a_segment_does_not_update_its_access_time() {
 #[test]
 fn appends_and_syncs_keep_their_order_while_a_new_segment_is_created_in_the_background() {
     let mut core = Core::new("open", EXT4);
-    let (new, neighbour) = (FileHandle::new(core.dir.join("a/new")), core.file("a/0"));
+    let new = FileHandle::new(core.dir.join("a/new"));
+    let neighbour = core.file("a/0");
     assert!(!core.append(&new, 0, b"one") && !new.path().exists());
     assert!(core.append(&neighbour, 0, b"x"));
     let mut open = core.backend.started.pop_front().expect("the open is in flight");
@@ -415,7 +416,8 @@ fn only_an_older_range_needs_cachestat_and_the_next_two_mib_to_count_as_cached()
 #[test]
 fn bulk_append_leaves_the_core_while_other_and_later_appends_stay_inline() {
     let mut core = Core::new("bulk", EXT4);
-    let (bulk, other) = (core.file("a/bulk"), core.file("a/other"));
+    let bulk = core.file("a/bulk");
+    let other = core.file("a/other");
     core.files.append(Token::NONE, bulk.clone(), 0, vec![b"old"[..].into()], true);
     core.files.write_out(&mut core.backend, &mut core.events);
     assert_eq!(core.backend.calls.pwritev, 0);
@@ -432,8 +434,8 @@ fn opening_an_existing_file_is_no_progress_of_its_log_dir() {
 
     let dir = std::env::temp_dir().join(format!("corelog-progress-{}", std::process::id()));
     std::fs::create_dir_all(&dir).unwrap();
-    let (disk, activity) =
-        (RealDisk::with_volumes([(dir.clone(), Volume::new(&dir, 1, 0))]), Arc::<DirActivity>::default());
+    let disk = RealDisk::with_volumes([(dir.clone(), Volume::new(&dir, 1, 0))]);
+    let activity = Arc::<DirActivity>::default();
     disk.watch(&dir, &activity, None);
     let _hung = activity.begin(Operation::Write);
     let progress = [storage::OpenMode::Create, storage::OpenMode::Write].map(|mode| {

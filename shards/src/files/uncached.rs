@@ -55,8 +55,8 @@ mod tests {
         let plain = fs::OpenOptions::new().write(true).open(&path).unwrap();
         bytes.resize(3_000_001, 0);
         plain.set_len(bytes.len() as u64).unwrap();
-        let (file, is_direct) =
-            (RealDisk::default().open_uncached(&path).unwrap(), open(&path).unwrap().is_some());
+        let file = RealDisk::default().open_uncached(&path).unwrap();
+        let is_direct = open(&path).unwrap().is_some();
         fs::remove_file(&path).unwrap();
         let cached =
             || sys::file::cached(plain.as_raw_fd(), 0, 0).ok().filter(|_| is_direct).map(|it| it.all);

@@ -95,7 +95,8 @@ impl OpenFile {
 
     /// `None` if there is nothing to wait for, or no descriptor to wait on.
     pub fn start_write_back(self: Arc<Self>, range: Range<u64>) -> Option<Started> {
-        let (fd, size) = (self.file().as_raw_fd(), range.end - range.start);
+        let fd = self.file().as_raw_fd();
+        let size = range.end - range.start;
         let dirty_bytes = sys::file::cached(fd, range.start, size).map_or(size, |cached| cached.dirty);
         if dirty_bytes == 0 {
             return None;

@@ -155,7 +155,9 @@ impl Acceptor {
         let mut ready = Vec::new();
         let mut paused_until = Mono(0);
         let mut logged_at: Option<Mono> = None;
-        let (mut is_any_full, mut is_ready, mut is_listening) = (false, false, false);
+        let mut is_any_full = false;
+        let mut is_ready = false;
+        let mut is_listening = false;
         let mut names = Names::new(names::look_up, Arc::clone(&self.controls.bell));
         let mut newest: Option<Configured> = None;
         self.on_listeners_changed();
@@ -244,7 +246,9 @@ impl Acceptor {
     /// Returns the listeners that may accept now, the time at which the next throttle ends, and whether any
     /// listener is at its connection limit.
     fn gates(&mut self, now: Mono, paused_until: Mono, is_ready: bool) -> (Vec<ListenerId>, Mono, bool) {
-        let (mut open, mut next, mut is_full) = (Vec::new(), Mono::NEVER, false);
+        let mut open = Vec::new();
+        let mut next = Mono::NEVER;
+        let mut is_full = false;
         if paused_until > now {
             return (open, paused_until, false);
         }
@@ -357,11 +361,14 @@ impl Acceptor {
         let secured = self.secured.iter().find(|secured| secured.listener.endpoint.name == *name);
         match secured.and_then(|secured| secured.handshakes.as_ref()) {
             Some(handshakes) => {
-                let (socket, host, at) = (socket.into(), host.clone(), Instant::now());
+                let socket = socket.into();
+                let host = host.clone();
+                let at = Instant::now();
                 handshakes.push(Accepted { socket, listener, address, host, is_client, at });
             }
             None => {
-                let (transport, at) = (socket.into(), clock::mono());
+                let transport = socket.into();
+                let at = clock::mono();
                 host.inbox.put(Command::Open { transport, listener, address, user: None, at });
             }
         }
@@ -420,7 +427,8 @@ impl Acceptor {
             }
             let secured =
                 security.map(|it| Secured::start(Arc::clone(it), &self.releases, &self.handshake_threads));
-            let (known, quotas) = (self.listeners.len(), &self.quotas);
+            let known = self.listeners.len();
+            let quotas = &self.quotas;
             let opened = (secured.transpose().map_err(StartError::Thread))
                 .and_then(|secured| Ok((secured, self.listeners.open_new(setup, |id| quotas.is_idle(id))?)));
             match opened {

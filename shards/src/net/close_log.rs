@@ -66,7 +66,8 @@ mod tests {
 
     #[test]
     fn flood_of_one_reason_is_counted_and_hides_no_other() {
-        let (mut reasons, later) = (Reasons::default(), Mono(0).after_ms(WINDOW_MS));
+        let mut reasons = Reasons::default();
+        let later = Mono(0).after_ms(WINDOW_MS);
         assert_eq!((0..100).filter_map(|_| reasons.admit(Mono(0), "flood", 3)).count(), 3);
         assert!(reasons.admit(Mono(0), "other", 3).is_some());
         assert_eq!(reasons.admit(later, "flood", 3).unwrap()[1], ("suppressed", "97".to_owned()));

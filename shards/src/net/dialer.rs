@@ -63,7 +63,8 @@ impl Dialer {
         frame_size_max: usize,
     ) {
         let has_capacity = Arc::strong_count(&self.attempts) <= ATTEMPTS_COUNT_MAX;
-        let (inbox, attempt) = (Arc::clone(&self.inbox), Arc::clone(&self.attempts));
+        let inbox = Arc::clone(&self.inbox);
+        let attempt = Arc::clone(&self.attempts);
         let tls = self.tls.of_link(kind);
         let cpus = CPUS.with_borrow(Vec::clone);
         let notify = Arc::clone(&self.notify);
@@ -111,7 +112,8 @@ fn first_connection<T>(
     addresses: impl Iterator<Item = SocketAddr>,
     open: impl Fn(SocketAddr) -> io::Result<T>,
 ) -> Result<(T, SocketAddr), DialError> {
-    let (mut is_refused, mut is_in_doubt) = (false, false);
+    let mut is_refused = false;
+    let mut is_in_doubt = false;
     for address in addresses {
         match open(address) {
             Ok(socket) => return Ok((socket, address)),
@@ -135,7 +137,8 @@ fn secure(
     tls: &ListenerTls,
     timeout: Duration,
 ) -> Result<Transport, DialError> {
-    let (mut stream, deadline) = (TcpStream::from(socket), std::time::Instant::now() + timeout);
+    let mut stream = TcpStream::from(socket);
+    let deadline = std::time::Instant::now() + timeout;
     let session = tls.context().connect(&address.host).and_then(|mut session| {
         loop {
             match session.handshake(&mut stream) {

@@ -106,7 +106,8 @@ impl Handshakes {
     ) -> io::Result<Self> {
         let mut handshakes = Self { queues: Vec::new(), is_closed: Arc::default() };
         for index in 0..threads.count {
-            let ((sender, accepted), bell) = (mpsc::channel(), Arc::new(Bell::new()?));
+            let (sender, accepted) = mpsc::channel();
+            let bell = Arc::new(Bell::new()?);
             // These shares add up to the bound.
             let slots_count = (PENDING_COUNT_MAX + index) / threads.count;
             let worker = Worker {
@@ -215,7 +216,8 @@ impl Worker {
             {
                 self.fail(oldest.accepted, Some("too many handshakes are pending"));
             }
-            let (context, since) = (self.tls.context(), Instant::now());
+            let context = self.tls.context();
+            let since = Instant::now();
             match context.accept() {
                 Ok(session) => {
                     self.pending.push_back(Pending {
@@ -234,7 +236,8 @@ impl Worker {
 
     fn advance(&mut self, mut pending: Pending) {
         if !pending.has_sent && pending.accepted.socket.peek(&mut [0]).is_ok_and(|size| size > 0) {
-            (pending.has_sent, pending.since) = (true, Instant::now());
+            pending.has_sent = true;
+            pending.since = Instant::now();
         }
         let user = match pending.session.handshake(&mut pending.accepted.socket) {
             Err(error) if error.kind() == ErrorKind::WouldBlock => return self.pending.push_back(pending),
@@ -310,7 +313,9 @@ mod tests {
             let client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
             let (socket, address) = listener.accept().unwrap();
             socket.set_nonblocking(true).unwrap();
-            let (listener, host, at) = (ListenerId(0), self.host.clone(), Instant::now());
+            let listener = ListenerId(0);
+            let host = self.host.clone();
+            let at = Instant::now();
             self.worker.load.fetch_add(1, Ordering::Relaxed);
             self.queue.0.send(Accepted { socket, listener, address, host, is_client: true, at }).unwrap();
             client
@@ -370,7 +375,8 @@ mod tests {
         let mut rig = Rig::new(1);
         let mut client = rig.connect();
         rig.admitted();
-        let (mut session, mut hello) = (rig.worker.tls.context().connect("localhost").unwrap(), Vec::new());
+        let mut session = rig.worker.tls.context().connect("localhost").unwrap();
+        let mut hello = Vec::new();
         session.flush(&mut hello).unwrap();
         client.write_all(&hello).unwrap();
         // The server has read the ClientHello and could send nothing of its response.

@@ -120,7 +120,8 @@ impl Input {
             let mut buffer = buffers.take(bytes.len().max(self.receive_size));
             buffer.owner = Some(id);
             buffer.bytes.extend_from_slice(bytes);
-            (self.buffer, self.is_unshared) = (Some(buffer), true);
+            self.buffer = Some(buffer);
+            self.is_unshared = true;
         }
     }
 
@@ -147,7 +148,8 @@ impl Input {
     /// Lets the partial frame exceed the memory budget. A usual frame then gets all its memory at once, so it
     /// needs no second overdraft.
     pub fn overdraw(&mut self) {
-        (self.has_overdraft, self.frame_allocation) = (true, FRAME_ALLOCATION_MAX);
+        self.has_overdraft = true;
+        self.frame_allocation = FRAME_ALLOCATION_MAX;
     }
 
     /// The memory held by undelivered input, in bytes.
@@ -175,7 +177,8 @@ impl Input {
     ) -> Received {
         let is_encrypted = transport.tls.is_some();
         let size_max = grant.size_max(is_encrypted).min(RECEIVE_SIZE_MAX);
-        (self.moved, self.work) = (0, Work { is_encrypted, ..Work::default() });
+        self.moved = 0;
+        self.work = Work { is_encrypted, ..Work::default() };
         if !self.has_frame {
             match self.receive_once(id, transport, backend, buffers, size_max) {
                 Received::Over(ended) => return Received::Over(ended),
@@ -214,7 +217,8 @@ impl Input {
         match transport.receive(backend, &mut buffer.bytes, spare) {
             Ok(None) => Received::Over(Ended::ByPeer),
             Ok(Some(Arrived { size, is_full, is_pending, cost })) => {
-                (self.moved, self.work.moved) = (size, cost);
+                self.moved = size;
+                self.work.moved = cost;
                 self.adapt(size, is_full);
                 // A short read has drained the socket, unless the end of the stream follows.
                 if is_full || is_pending || self.hung_up { Received::More } else { Received::Drained }
@@ -334,7 +338,8 @@ impl Input {
             if self.needed > self.frame_allocation {
                 self.frame_allocation = self.needed.next_power_of_two().min(FRAME_ALLOCATION_MAX);
             }
-            (self.is_unshared, self.last_frame_size) = (false, self.needed);
+            self.is_unshared = false;
+            self.last_frame_size = self.needed;
             buffer.bytes.advance(4);
             events.push(Event::Frame { conn: id, frame: buffer.bytes.split_to(len) });
         }

@@ -133,7 +133,8 @@ mod tests {
     fn a_wait_is_for_retransmissions_only_while_the_kernel_has_sent_them() {
         let ms = Duration::from_millis;
         let of = |retransmissions, sent_age_ms, unread_ms| {
-            let (sent_age, window_limited) = (ms(sent_age_ms), ms(unread_ms));
+            let sent_age = ms(sent_age_ms);
+            let window_limited = ms(unread_ms);
             let after = TcpInfo { retransmissions, sent_age, window_limited, ..TcpInfo::default() };
             retransmission_time(&TcpInfo::default(), &after, ms(1000))
         };

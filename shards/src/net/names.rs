@@ -75,7 +75,9 @@ impl Names {
             return Some(configured);
         }
         let (sender, receiver) = mpsc::channel();
-        let (find, bell, mut found) = (self.find, Arc::clone(&self.bell), configured.clone());
+        let find = self.find;
+        let bell = Arc::clone(&self.bell);
+        let mut found = configured.clone();
         let thread = std::thread::Builder::new().name("names".into()).spawn(move || {
             for host in names(&mut found, &open) {
                 if let Ok(address) = find(host) {

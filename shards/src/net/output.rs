@@ -340,7 +340,9 @@ impl Output {
             many = vec![IoSlice::new(&[]); self.pieces.len().min(SEND_SLICES_MAX)];
             &mut many
         };
-        let (mut count, mut total, mut at) = (0, 0, self.sent);
+        let mut count = 0;
+        let mut total = 0;
+        let mut at = self.sent;
         let mut file_follows = false;
         for piece in &self.pieces {
             let slice = match piece {

@@ -150,7 +150,8 @@ impl Renewal {
         if let Some(config) =
             file.remote_log.as_ref().filter(|it| it.protocol.has_tls() && it.has_client_tls())
         {
-            let (listener, client) = (REMOTE_LOG_CLIENT.to_owned(), Some(config.client.clone()));
+            let listener = REMOTE_LOG_CLIENT.to_owned();
+            let client = Some(config.client.clone());
             this.track(Usage { listener, has_sasl: false, role: Role::Link, client })?;
         }
         for (name, stores) in https {
@@ -195,7 +196,8 @@ impl Renewal {
                 continue;
             }
             let check = || {
-                let (settings, old) = (settings?, tracked.tls.context());
+                let settings = settings?;
+                let old = tracked.tls.context();
                 let new = tracked.usage.load(&settings)?;
                 let is_expired =
                     new.validity_s.end() != old.validity_s.end() && *new.validity_s.end() < now_s();
@@ -350,7 +352,8 @@ impl Renewal {
     fn add_listener(&mut self, endpoint: &Endpoint) -> Result<(), String> {
         let usage = Usage::new(&endpoint.name, endpoint.protocol, Role::Listener);
         let tls = endpoint.protocol.has_tls().then(|| self.track(usage)).transpose()?;
-        let (endpoint, props) = (endpoint.clone(), Arc::clone(&self.props));
+        let endpoint = endpoint.clone();
+        let props = Arc::clone(&self.props);
         self.listeners.push(Arc::new(SecuredListener { endpoint, tls, props }));
         Ok(())
     }
@@ -382,7 +385,8 @@ impl Renewal {
     /// resolved at startup. The dynamic config cannot override the class or limits of a statically configured
     /// provider.
     fn resolved(&self, layers: &Layers) -> Result<Props, String> {
-        let (mut props, file) = (layers.originals.clone(), self.file.originals());
+        let mut props = layers.originals.clone();
+        let file = self.file.originals();
         if !layers.has_variables() {
             return Ok(props);
         }
@@ -423,9 +427,11 @@ impl Tracked {
         // The version is read before the files, so that a write during the load triggers another reload.
         let current = version(self.settings(props));
         if self.is_stale(&current) {
-            (self.tried, self.reload_at_s) = (current, None);
+            self.tried = current;
+            self.reload_at_s = None;
             let (settings, _) = self.tried.as_ref()?;
-            let (old, now_s) = (self.tls.context(), now_s());
+            let old = self.tls.context();
+            let now_s = now_s();
             let new = self.usage.load(settings).inspect_err(|_| self.keep_stores(settings))?;
             if let Some(cause) = new.invalid_at(now_s).filter(|_| old.validity_s.contains(&now_s)) {
                 let times = [*new.validity_s.start(), old.validity_s.end().saturating_add(1)];

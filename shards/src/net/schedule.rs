@@ -318,9 +318,12 @@ impl Default for Schedule {
 
 impl Schedule {
     pub fn on_turn(&mut self, now: Mono) {
-        (self.now, self.has_guest, self.is_express) = (now, false, false);
+        self.now = now;
+        self.has_guest = false;
+        self.is_express = false;
         self.queues.iter_mut().for_each(|queue| queue.spent_ns = [0; 3]);
-        (self.fixed_ns, self.frames_ns) = (0, 0);
+        self.fixed_ns = 0;
+        self.frames_ns = 0;
     }
 
     /// The turn has taken `took_ns` for its receives and passes, with `events_count` other events.
@@ -347,7 +350,8 @@ impl Schedule {
 
     /// Another shard has sent a request of a light client.
     pub fn on_guest(&mut self) {
-        (self.has_guest, self.short_until) = (true, self.now.after_ms(KEPT_MS));
+        self.has_guest = true;
+        self.short_until = self.now.after_ms(KEPT_MS);
     }
 
     /// Queues a connection that is not queued in this direction.
@@ -355,7 +359,8 @@ impl Schedule {
         let pause_ns = self.now.0.saturating_sub(std::mem::replace(&mut account.active_at, self.now).0);
         let earned_ns = pause_ns.saturating_sub(self.durations_ns.iter().sum()) / CREDIT_DIVISOR;
         account.credit_ns = account.credit_ns.saturating_add_unsigned(earned_ns).min(CREDIT_NS_MAX);
-        let (is_quiet, recent_ns) = (account.credit_ns > 0, account.recent_ns);
+        let is_quiet = account.credit_ns > 0;
+        let recent_ns = account.recent_ns;
         if direction == Direction::Receive && pause_ns > 0 {
             account.is_light = is_quiet && recent_ns <= LIGHT_NS_MAX;
             if is_quiet {
@@ -404,7 +409,8 @@ impl Schedule {
 
     /// The next connection; `None` once the turn is full or nothing waits.
     pub fn grant(&mut self, direction: Direction) -> Option<Grant> {
-        let (budget_ns, is_short) = (self.budget_ns(), self.is_short());
+        let budget_ns = self.budget_ns();
+        let is_short = self.is_short();
         let spent_ns: u64 = self.queues.iter().map(Queue::spent_ns).sum();
         let queue = &mut self.queues[direction as usize];
         let [quiet_ns, peers_ns, busy_ns] = queue.spent_ns;
@@ -464,9 +470,12 @@ impl Schedule {
 
     /// Records what a grant was used for, before its connection is queued again.
     pub fn charge(&mut self, grant: Grant, account: &mut Account, work: Work) {
-        let (fixed_ns, frames_count) = (work.fixed_ns(), work.frames_count as u64);
-        let (usual_ns, frames_ns) = (fixed_ns + frames_count * FRAME_NS, frames_count * account.frame_ns);
-        (self.fixed_ns, self.frames_ns) = (self.fixed_ns + fixed_ns, self.frames_ns + frames_ns);
+        let fixed_ns = work.fixed_ns();
+        let frames_count = work.frames_count as u64;
+        let usual_ns = fixed_ns + frames_count * FRAME_NS;
+        let frames_ns = frames_count * account.frame_ns;
+        self.fixed_ns = self.fixed_ns + fixed_ns;
+        self.frames_ns = self.frames_ns + frames_ns;
         if grant.direction == Direction::Receive && work.moved + work.frames_count > 0 {
             account.has_waited = frames_count == 0;
         }

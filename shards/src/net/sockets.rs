@@ -322,7 +322,8 @@ impl Sockets {
             if !has_capacity && !self.pressure.allows_read(conn, &self.buffers, now) {
                 continue;
             }
-            let (frames_before, was_buffered) = (events.len(), conn.input.has_frame());
+            let frames_before = events.len();
+            let was_buffered = conn.input.has_frame();
             let outcome = conn.receive(backend, &mut self.buffers, grant, events);
             conn.active_at = now;
             self.schedule.charge(grant, &mut conn.account, conn.input.work);
@@ -427,14 +428,16 @@ impl Sockets {
     /// Mutes or unmutes a connection.
     pub fn set_reading(&mut self, id: ConnId, on: bool) {
         let Some(conn) = self.table.get(id) else { return };
-        (conn.paused, conn.is_deferred) = (!on, false);
+        conn.paused = !on;
+        conn.is_deferred = false;
         conn.maybe_queue_read(&mut self.schedule);
     }
 
     /// Mutes a connection that has no request queued behind the one in flight.
     pub fn defer_reading(&mut self, id: ConnId) {
         if let Some(conn) = self.table.get(id) {
-            (conn.paused, conn.is_deferred) = (true, true);
+            conn.paused = true;
+            conn.is_deferred = true;
         }
     }
 

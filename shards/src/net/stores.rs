@@ -121,7 +121,8 @@ impl Stores {
         stores.controller = stores.find(&node.controller_protocol().0.to_uppercase());
         let remote_log = config.remote_log.as_ref();
         stores.remote_log = stores.find(REMOTE_LOG_CLIENT).or_else(|| stores.find(&remote_log?.listener));
-        let (renewal, (sender, configs)) = (Arc::new(Mutex::new(renewal)), mpsc::channel());
+        let renewal = Arc::new(Mutex::new(renewal));
+        let (sender, configs) = mpsc::channel();
         stores.renewal = Some((Arc::clone(&renewal), sender));
         let thread = std::thread::Builder::new().name("tls-stores".into());
         thread.spawn(move || renewal::run(&renewal, &configs)).map_err(|error| error.to_string())?;
@@ -242,7 +243,8 @@ impl ListenerTls {
     }
 
     pub(super) fn maybe_warn_of_expiry(&self) {
-        let (context, mut warned_at) = (self.context(), lock(&self.warned_at));
+        let context = self.context();
+        let mut warned_at = lock(&self.warned_at);
         if warned_at.is_some_and(|at| at.elapsed() < WARNING_INTERVAL) {
             return;
         }

@@ -61,13 +61,15 @@ impl SocketTiming {
     pub fn on_turn(&mut self, now: Mono) {
         let since_last = Span::new(self.polls.to, now);
         if since_last.ns() >= KERNEL_WAIT_NS_MIN {
-            (self.polls.from, self.turns_after_gap_left) = (since_last.from, TURNS_AFTER_GAP_COUNT);
+            self.polls.from = since_last.from;
+            self.turns_after_gap_left = TURNS_AFTER_GAP_COUNT;
         } else if self.turns_after_gap_left > 0 {
             self.turns_after_gap_left -= 1;
         } else {
             self.polls.from = since_last.from;
         }
-        (self.polls.to, self.earliest) = (now, None);
+        self.polls.to = now;
+        self.earliest = None;
         self.backlogs.clear();
     }
 

@@ -60,7 +60,8 @@ impl Transport {
                 cost: size,
             }));
         };
-        let (start, end) = (bytes.len(), bytes.len() + size_max);
+        let start = bytes.len();
+        let end = bytes.len() + size_max;
         let take = |plaintext: &[u8]| {
             let size = plaintext.len().min(end - bytes.len());
             bytes.extend_from_slice(&plaintext[..size]);

@@ -28,7 +28,8 @@ pub fn pwritev(file: i32, slices: &[IoSlice<'_>], position: u64) -> io::Result<u
 /// Like [`pwritev`], but fails with `WouldBlock` instead of waiting for a lock, the journal or write-back. It
 /// does wait for a frozen file system.
 pub fn try_pwritev(file: i32, slices: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
-    let (count, position) = (slices.len().min(SLICES_MAX) as i32, position as libc::off_t);
+    let count = slices.len().min(SLICES_MAX) as i32;
+    let position = position as libc::off_t;
     // SAFETY: `IoSlice` has the layout of `iovec`, and pwritev2 only reads through it.
     check(unsafe { libc::pwritev2(file, slices.as_ptr().cast(), count, position, libc::RWF_NOWAIT) })
 }
@@ -144,7 +145,8 @@ pub fn is_filled(file: i32, position: u64, len: u64) -> io::Result<bool> {
     let begin = position - position % page_size();
     let size = (position + len - begin) as usize;
     let mut pages = vec![0_u8; size.div_ceil(page_size() as usize)];
-    let (protection, offset) = (libc::PROT_READ, begin as libc::off_t);
+    let protection = libc::PROT_READ;
+    let offset = begin as libc::off_t;
     // SAFETY: the kernel chooses the address, and the mapping is never accessed.
     let map = unsafe { libc::mmap(std::ptr::null_mut(), size, protection, libc::MAP_PRIVATE, file, offset) };
     if map == libc::MAP_FAILED {
@@ -177,7 +179,8 @@ pub fn fdatasync(file: i32) -> io::Result<()> {
 /// Starts writing the dirty pages of a range. No `SYNC_FILE_RANGE_WAIT_*` flag is set, since the call would
 /// then consume the write error that the next sync must report.
 pub fn start_write_back(file: i32, range: std::ops::Range<u64>) {
-    let (from, len) = (range.start as libc::off64_t, (range.end - range.start) as libc::off64_t);
+    let from = range.start as libc::off64_t;
+    let len = (range.end - range.start) as libc::off64_t;
     // SAFETY: plain call without pointers.
     unsafe { libc::sync_file_range(file, from, len, libc::SYNC_FILE_RANGE_WRITE) };
 }
@@ -185,7 +188,8 @@ pub fn start_write_back(file: i32, range: std::ops::Range<u64>) {
 /// Waits for the pages of a range that are under write-back. It reports a write error of the file, which a
 /// sync on this descriptor then no longer does.
 pub fn wait_for_write_back(file: i32, range: std::ops::Range<u64>) -> io::Result<()> {
-    let (from, len) = (range.start as libc::off64_t, (range.end - range.start) as libc::off64_t);
+    let from = range.start as libc::off64_t;
+    let len = (range.end - range.start) as libc::off64_t;
     // SAFETY: plain call without pointers.
     check(unsafe { libc::sync_file_range(file, from, len, libc::SYNC_FILE_RANGE_WAIT_BEFORE) as isize })
         .map(drop)

@@ -149,7 +149,8 @@ pub fn connect(socket: &OwnedFd, address: SocketAddr, timeout: Duration) -> io::
         Err(error) if error.raw_os_error() == Some(libc::EINPROGRESS) => {}
         result => return result,
     }
-    let (began, mut ready) = (Instant::now(), Vec::new());
+    let began = Instant::now();
+    let mut ready = Vec::new();
     loop {
         let left = timeout.saturating_sub(began.elapsed());
         let left_ms = i32::try_from(left.as_micros().div_ceil(1000)).unwrap_or(i32::MAX);
@@ -218,7 +219,8 @@ pub fn prepare(socket: &OwnedFd, send_buffer: Option<i32>) {
 }
 
 pub(super) fn option(socket: &impl AsRawFd, level: i32, name: i32) -> io::Result<i32> {
-    let (mut value, mut len) = (0, size_of::<i32>() as libc::socklen_t);
+    let mut value = 0;
+    let mut len = size_of::<i32>() as libc::socklen_t;
     // SAFETY: the kernel writes at most `len` bytes into `value`.
     let result =
         unsafe { libc::getsockopt(socket.as_raw_fd(), level, name, (&raw mut value).cast(), &raw mut len) };

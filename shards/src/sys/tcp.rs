@@ -91,7 +91,8 @@ pub fn last_data_age_ms(socket: BorrowedFd<'_>) -> Option<u32> {
 
 pub fn info(socket: BorrowedFd<'_>) -> Option<TcpInfo> {
     let words = info_words::<56>(socket)?;
-    let (rtt_us, rtt_min_us) = (words[17], words[37]);
+    let rtt_us = words[17];
+    let rtt_min_us = words[37];
     let is_measured = rtt_us > 0 && rtt_min_us < u32::MAX;
     let mut window_limited_us = [0; 8];
     window_limited_us.copy_from_slice([words[44], words[45]].map(u32::to_ne_bytes).as_flattened());
@@ -198,7 +199,8 @@ mod tests {
         let near = OwnedFd::from(near.expect("it listens"));
         shorten_retransmission_timeout(&near);
         detect_lost_peer(&near);
-        let (mut near, mut far) = (std::net::TcpStream::from(near), listener.accept().expect("it waits").0);
+        let mut near = std::net::TcpStream::from(near);
+        let mut far = listener.accept().expect("it waits").0;
         let writer = std::thread::spawn(move || {
             std::iter::repeat_with(|| near.write(&[0; 4096])).find_map(Result::err)
         });

@@ -100,7 +100,8 @@ fn idle_node_makes_no_system_calls() {
 fn four_hundred_ranges_from_the_tail_cost_one_send() {
     for runtime in backends() {
         let node = start(runtime, 1, |setup| setup.tuning.measures_costs = false);
-        let (mut client, body) = (node.connect(), Vec::from_iter(0..100));
+        let mut client = node.connect();
+        let body = Vec::from_iter(0..100);
         assert_eq!(client.call(b'V', &body), body);
         let calls = count(&node, &mut client, &frame(b'V', &body));
         assert_about("send", calls.send, ROUNDS);

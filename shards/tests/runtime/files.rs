@@ -128,7 +128,8 @@ fn reads_after_a_sync_return_the_bytes_up_to_the_end_of_the_file() {
 /// Evicts a file from the page cache. Returns whether this host supports direct reads of it.
 fn evict(path: &Path) -> bool {
     let file = std::fs::File::open(path).expect("the file exists");
-    let (range, mut pages) = ([0_u64; 2], [0_u64; 5]);
+    let range = [0_u64; 2];
+    let mut pages = [0_u64; 5];
     // SAFETY: the second call (cachestat) reads and writes two arrays of the size it expects.
     let has_cachestat = unsafe {
         libc::posix_fadvise(file.as_raw_fd(), 0, 0, libc::POSIX_FADV_DONTNEED);
@@ -188,7 +189,8 @@ fn sendfile_ranges_and_other_responses_keep_their_order() {
 fn short_sendfile_closes_only_its_connection() {
     for runtime in runtimes() {
         let node = start(runtime, 1, |_| {});
-        let (mut client, mut other) = (node.connect(), node.connect());
+        let mut client = node.connect();
+        let mut other = node.connect();
         client.call(b'A', b"ten bytes.");
         client.send(b'F', &at(5, 6));
         assert!(client.is_closed());

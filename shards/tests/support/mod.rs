@@ -173,13 +173,15 @@ impl TestMachine {
             // Echoes the request. Every second byte is sent as a file range with an in-memory copy, like
             // records served from the log tail.
             b'V' => {
-                let (rest, mut from) = (rest.freeze(), effects.bytes.len());
+                let rest = rest.freeze();
+                let mut from = effects.bytes.len();
                 effects.bytes.extend_from_slice(&(rest.len() as u32).to_be_bytes());
                 for pair in rest.chunks(2) {
                     effects.bytes.push(pair[0]);
                     effects.send_since(conn, from);
                     from = effects.bytes.len();
-                    let (file, copy) = (self.file.clone(), Some(rest.slice_ref(&pair[1..])));
+                    let file = self.file.clone();
+                    let copy = Some(rest.slice_ref(&pair[1..]));
                     effects.push(Effect::SendFile { conn, file, position: 0, len: 1, copy });
                 }
             }
@@ -204,7 +206,8 @@ impl TestMachine {
             }
             b'J' => {
                 let token = self.token(Waiting::Reply(conn));
-                let (path, read) = (self.file.path().to_owned(), Arc::clone(&self.read));
+                let path = self.file.path().to_owned();
+                let read = Arc::clone(&self.read);
                 effects.job(JobQueue::File, move |disk| {
                     let mut bytes = disk.read_all(&path, 1 << 20).unwrap_or_default();
                     bytes.extend_from_slice(&rest);

@@ -66,7 +66,8 @@ pub struct Write {
 impl Plan {
     #[must_use]
     pub fn of(machine: &Machine, options: &Options) -> Plan {
-        let (all, cpus) = (machine.cpus(), Split::of(machine, options));
+        let all = machine.cpus();
+        let cpus = Split::of(machine, options);
         let mut interrupts: BTreeMap<u32, Vec<usize>> =
             machine.interrupts.iter().map(|irq| (*irq, cpus.interrupts.clone())).collect();
         let mut assign = |irq: u32, cpu: Option<&usize>| {
@@ -171,7 +172,9 @@ impl Plan {
     pub fn describe(&self, machine: &Machine) -> Vec<String> {
         let or = |text: String, otherwise: &str| if text.is_empty() { otherwise.to_owned() } else { text };
         let sockets = sorted(machine.cores.iter().map(|core| core.socket)).len();
-        let (nodes, cores, cpus) = (machine.nodes().len(), machine.cores.len(), machine.cpus().len());
+        let nodes = machine.nodes().len();
+        let cores = machine.cores.len();
+        let cpus = machine.cpus().len();
         let unpinned = format!("not pinned, within {}", list(&self.cpus.broker));
         let mut lines = vec![
             format!("topology: sockets {sockets}, NUMA nodes {nodes}, cores {cores}, CPUs {cpus}"),

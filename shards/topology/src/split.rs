@@ -70,7 +70,8 @@ impl Split {
 
 /// The CPUs that only serve interrupts.
 fn reserved(machine: &Machine) -> Vec<usize> {
-    let (nodes, count) = (machine.nodes(), machine.cores.len());
+    let nodes = machine.nodes();
+    let count = machine.cores.len();
     if machine.cpus().len() <= SMALL_MAX {
         return Vec::new();
     }

@@ -29,7 +29,8 @@ pub fn machine(root: &Path) -> Machine {
     };
     let (managed, interrupts): (Vec<u32>, Vec<u32>) = handlers.keys().partition(|irq| is_managed(**irq));
     let isolated = ["nohz_full", "isolated"].map(|file| cpu_list(&root.join("sys/devices/system/cpu"), file));
-    let (net, block) = (root.join("sys/class/net"), root.join("sys/block"));
+    let net = root.join("sys/class/net");
+    let block = root.join("sys/block");
     Machine {
         isolated: sorted(isolated.concat()),
         cards: names(&net).iter().filter_map(|name| card(&net.join(name), name, &handlers)).collect(),
@@ -61,10 +62,12 @@ pub fn slowness(root: &Path, cpus: &[usize]) -> Slowness {
         let speed = |cpu: &usize| Some((read(&dir, &format!("cpu{cpu}/{file}")).parse::<u32>().ok()?, *cpu));
         let mut speeds: Vec<(u32, usize)> = cpus.iter().filter_map(speed).collect();
         speeds.sort_unstable_by_key(|speed| Reverse(*speed));
-        let (mut kind, mut fastest) = (0, speeds.first().map_or(0, |(speed, _)| *speed));
+        let mut kind = 0;
+        let mut fastest = speeds.first().map_or(0, |(speed, _)| *speed);
         for (speed, cpu) in speeds {
             if u64::from(speed) * 100 < u64::from(fastest) * SAME_KIND_PERCENT_MIN {
-                (kind, fastest) = (kind + 1, speed);
+                kind = kind + 1;
+                fastest = speed;
             }
             if kind > 0 {
                 *slowness.entry(cpu).or_default() += kind;

@@ -34,7 +34,8 @@ impl Machine {
     /// Adds a card with as many channels as the appliance would leave it.
     fn with_card(mut self, node: Option<usize>, channels_max: usize) -> Machine {
         let wanted = Plan::of(&self, &Options::default()).channels.unwrap();
-        let (count, name) = (channels_max.min(wanted as usize), format!("eth{}", self.cards.len()));
+        let count = channels_max.min(wanted as usize);
+        let name = format!("eth{}", self.cards.len());
         let interrupts = self.add_interrupts(count).into_iter().zip(0..).collect();
         self.cards.push(Card { name, node, receive_queues: count, transmit_queues: count, interrupts });
         self
@@ -293,7 +294,8 @@ fn quorum_has_no_network_work_and_every_cpu_has_a_transmit_queue() {
         {
             let shape = [sockets, nodes, cores, threads];
             let machine = server(shape, numbering).with_card(Some(sockets * nodes - 1), 8);
-            let (plan, all) = (Plan::of(&machine, &Options::default()), machine.cpus());
+            let plan = Plan::of(&machine, &Options::default());
+            let all = machine.cpus();
             assert_eq!(plan.cpus.shards.is_empty(), all.len() < 4, "{shape:?}");
             let busy = [&plan.cpus.shards[..], &plan.cpus.interrupts, &plan.rps].concat();
             assert!(plan.cpus.quorum.iter().all(|cpu| !busy.contains(cpu)), "{shape:?}");
@@ -323,7 +325,8 @@ fn masks_name_exactly_the_planned_cpus_of_tiny_huge_and_partly_offline_machines(
             let mut machine = server(shape, ByNode);
             machine.cores.retain(|core| core.cpus[0] != offline);
             let machine = machine.with_card(node, 4);
-            let (plan, online) = (Plan::of(&machine, &Options::default()), machine.cpus());
+            let plan = Plan::of(&machine, &Options::default());
+            let online = machine.cpus();
             let writes = plan.writes();
             for (file, cpus) in [
                 ("smp_affinity", &plan.cpus.interrupts),
@@ -391,7 +394,8 @@ fn sysfs_gives_cores_ports_that_are_up_and_disks() {
             std::fs::write(path, text).unwrap();
         }
     }
-    let (card, host) = ("card/virtio1", "sata/host0");
+    let card = "card/virtio1";
+    let host = "sata/host0";
     for (dir, device) in
         [("class/net/eth0", card), ("class/net/eth1", card), ("block/sda", host), ("block/sr0", host)]
     {

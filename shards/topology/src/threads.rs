@@ -109,7 +109,8 @@ mod tests {
             let usable = host(cores, threads);
             for wanted in [None, Some(1), Some(3), Some(16), Some(32), Some(usable.cpus.len() as u16 - 1)] {
                 let layout = Layout::of(&usable, wanted, Some(&usable.cpus)).unwrap();
-                let (cpus, case) = (ThreadCpus::of(&layout), format!("{cores} x {threads}, {wanted:?}"));
+                let cpus = ThreadCpus::of(&layout);
+                let case = format!("{cores} x {threads}, {wanted:?}");
                 if layout.pinned.is_empty() {
                     assert_eq!([&cpus.quorum, &cpus.jobs, &cpus.handshakes], [&usable.cpus; 3], "{case}");
                     continue;

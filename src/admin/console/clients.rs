@@ -128,7 +128,8 @@ pub fn list(connections: &Connections, query: &Query, node_id: i32) -> Result<Va
     }
     let rows = clients.iter().take(CLIENTS_COUNT_MAX).map(|(key, client)| {
         let quotas = client.quotas.iter().map(|(name, quota)| {
-            let (rate, throttle_ms) = (round(quota.rate, 1), round(quota.throttle_ms, 1));
+            let rate = round(quota.rate, 1);
+            let throttle_ms = round(quota.throttle_ms, 1);
             json!({"key": name, "limit": quota.limit, "rate": rate, "throttleMs": throttle_ms})
         });
         json!({
@@ -212,7 +213,8 @@ mod tests {
         for sort in ["requests", "quota", "software"] {
             let mut all = connections(0..1100, |port| u32::from(port.min(1)));
             let quiet = all.rows.values_mut().next().unwrap();
-            (quiet.client_id, quiet.software_name) = ("producer-pay".into(), "a".into());
+            quiet.client_id = "producer-pay".into();
+            quiet.software_name = "a".into();
             quiet.volume.add(SENT_AT, 0, 0);
             quiet.quotas.push(QuotaReport {
                 kind: QuotaKind::Produce,

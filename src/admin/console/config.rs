@@ -70,7 +70,8 @@ impl Config {
 
 fn parse_peer(entry: &str) -> Option<(i32, Uri)> {
     let (id, text) = entry.split_once('@')?;
-    let (id, url): (i32, Uri) = (id.parse().ok()?, text.parse().ok()?);
+    let id: i32 = id.parse().ok()?;
+    let url: Uri = text.parse().ok()?;
     let is_valid = matches!(url.scheme_str()?, "http" | "https")
         && !url.host()?.is_empty()
         && url.port_u16().is_some()

@@ -127,7 +127,8 @@ impl Recorder {
         while lifecycle.state() == State::Starting {
             std::thread::sleep(START_POLL_INTERVAL);
         }
-        let (mut last, mut sampled_minute): (Option<(Counters, Instant)>, _) = (None, None);
+        let mut last: Option<(Counters, Instant)> = None;
+        let mut sampled_minute = None;
         while lifecycle.state() == State::Ready {
             (0..self.observer.cores_count()).for_each(|core| drop(self.read(core, || QUERY_TIMEOUT)));
             let minute = Some(minute_of(wall_clock().0));
@@ -139,7 +140,8 @@ impl Recorder {
                     self.day().add_sample(Sample::of(&interval));
                     counters = interval.after;
                 }
-                (last, sampled_minute) = (Some((counters, Instant::now())), minute);
+                last = Some((counters, Instant::now()));
+                sampled_minute = minute;
             }
             let left_ms = READ_INTERVAL_MS - wall_clock().0.rem_euclid(READ_INTERVAL_MS);
             std::thread::sleep(Duration::from_millis(left_ms.unsigned_abs()));
@@ -205,7 +207,8 @@ impl Day {
     }
 
     fn slow(&self, since_ms: i64, until_ms: i64) -> Slow {
-        let (mut all, wanted) = (Slow::default(), minute_of(since_ms)..=minute_of(until_ms));
+        let mut all = Slow::default();
+        let wanted = minute_of(since_ms)..=minute_of(until_ms);
         for (_, minute) in self.minutes.iter().filter(|(minute, _)| wanted.contains(minute)) {
             all.counts.iter_mut().zip(minute.counts).for_each(|(sum, count)| *sum += count);
             all.worst.extend(minute.worst.iter().cloned());
@@ -269,7 +272,8 @@ pub mod tests {
         let mut day = Day::default();
         let minutes = (0..1500).chain(100..110).chain([-900, 4000]);
         for (step, minute) in (0..).zip(minutes) {
-            let (now_ms, count) = (minute * MINUTE_MS, if step % 100 == 0 { 200 } else { 11 });
+            let now_ms = minute * MINUTE_MS;
+            let count = if step % 100 == 0 { 200 } else { 11 };
             let requests = (1..=count).map(|it| request(step * 200 + it, now_ms, 100 + it, Cause::Unknown));
             day.add(now_ms, 0, unknown((step + 1) * 200), requests.map(Arc::new).collect());
             if step == 1499 {

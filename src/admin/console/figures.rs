@@ -99,7 +99,9 @@ impl Figures {
     }
 
     pub fn problems(&self, query: &Query) -> Result<Vec<Value>, Failure> {
-        let (began_at, now_ms, node_id) = (Instant::now(), wall_clock().0, self.facts.node_id);
+        let began_at = Instant::now();
+        let now_ms = wall_clock().0;
+        let node_id = self.facts.node_id;
         let since_ms = now_ms - slow::WINDOW_MINUTES * 60_000;
         let p99 = |(time, it): &(i64, Value)| it["produce"]["p99"].as_f64().filter(|_| *time > since_ms);
         let p99_ms = self.samples().iter().filter_map(p99).fold(0.0, f64::max);
@@ -117,10 +119,12 @@ impl Figures {
 
     /// The problems that are the same for every viewer.
     fn alerts(&self, timeout: Duration) -> Result<Vec<Value>, Failure> {
-        let (observer, facts, alerts) =
-            (self.observer.clone(), Arc::clone(&self.facts), Arc::clone(&self.alerts));
+        let observer = self.observer.clone();
+        let facts = Arc::clone(&self.facts);
+        let alerts = Arc::clone(&self.alerts);
         // This is a blocking thread of the admin server's runtime.
-        let (runtime, state) = (tokio::runtime::Handle::current(), self.lifecycle.state());
+        let runtime = tokio::runtime::Handle::current();
+        let state = self.lifecycle.state();
         let read = move || {
             let parts = Parts { partitions: true, ..Parts::default() };
             let view = runtime.block_on(View::take(&observer, &facts, state, parts, None));
@@ -159,7 +163,8 @@ impl Figures {
     }
 
     fn overview(&self, call: &Call) -> Result<Value, Failure> {
-        let (since, seconds) = (call.parsed("since")?, call.parsed::<u32>("seconds")?);
+        let since = call.parsed("since")?;
+        let seconds = call.parsed::<u32>("seconds")?;
         let Readings { counters, .. } = &mut *self.readings();
         let Interval { after: now, time_ms, .. } = self.sample(counters)?;
         let since = since.or(seconds.map(|seconds| time_ms - 1000 * i64::from(seconds))).unwrap_or(i64::MIN);
@@ -227,11 +232,13 @@ impl Figures {
     }
 
     fn topics(&self, query: &Query) -> Result<Value, Failure> {
-        let (only, shows_sizes) = (query.call.param("topic"), query.shows_sizes);
+        let only = query.call.param("topic");
+        let shows_sizes = query.shows_sizes;
         let Readings { counters, replicas } = &mut *self.readings();
         let counters = self.sample(counters)?;
         let replicas = Interval::refresh(replicas, || Replicas::read(&self.observer))?;
-        let (mut topics, mut partitions) = (Vec::new(), Vec::new());
+        let mut topics = Vec::new();
+        let mut partitions = Vec::new();
         for own in replicas.after.0.chunk_by(|one, other| one.report.topic == other.report.topic) {
             let name = &*own[0].report.topic;
             if only.is_some_and(|only| only != name) || !query.shows(name) {
@@ -239,7 +246,8 @@ impl Figures {
             }
             let [before, after] = [&counters.before, &counters.after]
                 .map(|it| it.topics.get(name).copied().unwrap_or_default());
-            let (new, led) = (after.since(before), || own.iter().map(|it| &it.report).filter(|it| it.is_led));
+            let new = after.since(before);
+            let led = || own.iter().map(|it| &it.report).filter(|it| it.is_led);
             let remote_bytes =
                 led().filter_map(|it| Some(it.remote?.size_bytes)).reduce(|sum, size| sum + size);
             topics.push(json!({
@@ -257,12 +265,14 @@ impl Figures {
         }
         let mut reply = json!({"nodeId": self.facts.node_id, "time": counters.time_ms});
         // `json!` would copy the lists.
-        (reply["topics"], reply["partitions"]) = (topics.into(), partitions.into());
+        reply["topics"] = topics.into();
+        reply["partitions"] = partitions.into();
         Ok(reply)
     }
 
     fn rebalances(&self, query: &Query) -> Result<Value, Failure> {
-        let (coordinator, mut events) = (query.coordinator, Vec::new());
+        let coordinator = query.coordinator;
+        let mut events = Vec::new();
         if let Some(group) = query.group.as_deref() {
             for shard in 0..self.observer.cores_count() - 1 {
                 let request = ReportRequest::GroupEvents(group.into());
@@ -337,7 +347,8 @@ fn combine(
 }
 
 fn partition(interval: &Interval<Replicas>, replica: &Replica) -> Value {
-    let (report, (records, bytes)) = (&replica.report, interval.before.growth(replica));
+    let report = &replica.report;
+    let (records, bytes) = interval.before.growth(replica);
     json!({
         "topic": &*report.topic,
         "partition": report.partition,

@@ -48,7 +48,8 @@ mod tests {
 
     #[test]
     fn a_blocked_reading_delays_no_caller_and_is_not_repeated() {
-        let (latest, (unblock, blocked)) = (Latest::new(), mpsc::channel());
+        let latest = Latest::new();
+        let (unblock, blocked) = mpsc::channel();
         assert_eq!(latest.get(Duration::ZERO, move || blocked.recv().unwrap()), None);
         assert_eq!(latest.get(Duration::from_millis(10), || 2), None);
         unblock.send(1).unwrap();

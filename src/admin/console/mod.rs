@@ -181,7 +181,8 @@ impl Service {
         if self.is_expiry_scheduled.replace(true) {
             return;
         }
-        let (console, is_scheduled) = (Arc::clone(&self.console), Rc::clone(&self.is_expiry_scheduled));
+        let console = Arc::clone(&self.console);
+        let is_scheduled = Rc::clone(&self.is_expiry_scheduled);
         spawn_local(async move {
             loop {
                 sleep(EXPIRY_INTERVAL).await;

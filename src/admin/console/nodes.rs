@@ -87,7 +87,8 @@ impl Nodes {
 
     fn combine(&self, query: &Query, only: Option<i32>) -> Result<Value, Failure> {
         let ids: BTreeSet<i32> = self.peers.iter().flat_map(Peers::ids).chain([self.own_id]).collect();
-        let (body, mut nodes) = (query.to_json().to_string().into(), Vec::new());
+        let body = query.to_json().to_string().into();
+        let mut nodes = Vec::new();
         for &id in ids.iter().filter(|id| only.is_none_or(|only| only == **id)) {
             let outcome = match &self.peers {
                 Some(peers) if id != self.own_id => peers.get(id, &body),

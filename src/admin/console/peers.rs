@@ -76,7 +76,9 @@ impl Peers {
         let peer = self.by_id.get(&id)?;
         let mut cache = lock(&peer.cache);
         if cache.begin(Instant::now(), query) {
-            let (peer, transport, body) = (Arc::clone(peer), Arc::clone(&self.transport), Arc::clone(query));
+            let peer = Arc::clone(peer);
+            let transport = Arc::clone(&self.transport);
+            let body = Arc::clone(query);
             let request = move || {
                 let outcome = transport.request(&peer.url, &body);
                 lock(&peer.cache).complete(&body, outcome);
@@ -122,7 +124,8 @@ impl Cache {
 
     fn complete(&mut self, query: &str, outcome: Outcome) {
         if let Some(entry) = self.0.get_mut(query) {
-            (entry.is_in_flight, entry.last) = (false, Some(outcome));
+            entry.is_in_flight = false;
+            entry.last = Some(outcome);
         }
     }
 }
@@ -135,7 +138,8 @@ impl Transport {
     }
 
     fn client(&self) -> Result<Arc<Client>, String> {
-        let (trusted, mut slot) = ((self.trust)(), lock(&self.client));
+        let trusted = (self.trust)();
+        let mut slot = lock(&self.client);
         if let Some((_, client)) = slot.as_ref().filter(|(known, _)| *known == trusted) {
             return Ok(Arc::clone(client));
         }
@@ -143,8 +147,9 @@ impl Transport {
             |key: &str| (key == "ssl.truststore.certificates" && !trusted.is_empty()).then_some(&*trusted);
         let mut client = Client::new(&tls::Settings::of_client(&get)?)?;
         client.proxy_rules = tls::proxy::Rules::Direct;
-        (client.connect_timeout, client.timeout, client.body_size_max) =
-            (TIMEOUT, TIMEOUT, RESPONSE_SIZE_MAX);
+        client.connect_timeout = TIMEOUT;
+        client.timeout = TIMEOUT;
+        client.body_size_max = RESPONSE_SIZE_MAX;
         Ok(Arc::clone(&slot.insert((trusted, Arc::new(client))).1))
     }
 }
@@ -185,7 +190,8 @@ mod tests {
 
     #[test]
     fn silent_peer_has_a_bounded_number_of_requests_in_flight() {
-        let (mut cache, start) = (Cache::default(), Instant::now());
+        let mut cache = Cache::default();
+        let start = Instant::now();
         let sent = (0..100).filter(|step| cache.begin(start + AGE_MAX * *step, &step.to_string().into()));
         assert_eq!(sent.count(), IN_FLIGHT_COUNT_MAX);
         assert_eq!(cache.0["0"].last, Some(Err("timed out".to_owned())));
@@ -193,9 +199,11 @@ mod tests {
 
     #[test]
     fn responses_are_shared_and_bounded_and_expire() {
-        let (mut cache, start) = (Cache::default(), Instant::now());
+        let mut cache = Cache::default();
+        let start = Instant::now();
         for step in 0..100 {
-            let (now, query) = (start + Duration::from_millis(step), step.to_string().into());
+            let now = start + Duration::from_millis(step);
+            let query = step.to_string().into();
             assert!(cache.begin(now, &query));
             cache.complete(&query, Ok(step.into()));
             assert!(!cache.begin(now, &query));

@@ -74,7 +74,8 @@ impl Query {
         if query.has_acls()
             && matches!(query.route(), "cores" | "balancer" | "topics" | "lag" | "slow-requests")
         {
-            let (visible, image) = (permissions.topics()?, image(observer)?);
+            let visible = permissions.topics()?;
+            let image = image(observer)?;
             let only = call.param("topic").filter(|_| query.route() == "topics");
             let names = image.topics().values().map(|topic| &*topic.name);
             let names = names.filter(|name| visible.contains(name) && only.is_none_or(|only| only == *name));

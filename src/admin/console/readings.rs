@@ -77,12 +77,15 @@ impl<T> Interval<T> {
             Some(last) if last.ended_at.elapsed() < INTERVAL_MIN => return Ok(slot.insert(last)),
             Some(last) if last.ended_at.elapsed() < INTERVAL_MAX => (last.after, last.ended_at),
             _ => {
-                let (began_at, first) = (Instant::now(), read()?);
+                let began_at = Instant::now();
+                let first = read()?;
                 std::thread::sleep(FIRST_INTERVAL.saturating_sub(began_at.elapsed()));
                 (first, began_at)
             }
         };
-        let (ended_at, time_ms, after) = (Instant::now(), wall_clock().0, read()?);
+        let ended_at = Instant::now();
+        let time_ms = wall_clock().0;
+        let after = read()?;
         Ok(slot.insert(Self { before, after, length: ended_at - began_at, time_ms, ended_at }))
     }
 
@@ -114,7 +117,9 @@ impl Interval<Counters> {
 
 impl Counters {
     pub fn read(observer: &Observer) -> Result<Self, Failure> {
-        let (process, stats, cores_count) = (Process::read_usage(), observer.stats(), observer.cores_count());
+        let process = Process::read_usage();
+        let stats = observer.stats();
+        let cores_count = observer.cores_count();
         let mut counters = Self {
             shards: Vec::new(),
             quorum_busy: process.busy_of(cores_count - 1, cores_count),
@@ -158,8 +163,9 @@ impl Counters {
                 return Err(silent(shard));
             };
             for (name, counts) in rows {
-                let (bytes_in, bytes_out, records_in) =
-                    (counts.bytes_in, counts.bytes_out, counts.messages_in);
+                let bytes_in = counts.bytes_in;
+                let bytes_out = counts.bytes_out;
+                let records_in = counts.messages_in;
                 let sum = self.topics.entry(name.unwrap_or_default()).or_default();
                 *sum = sum.plus(TopicCounters { bytes_in, bytes_out, records_in });
             }

@@ -26,12 +26,14 @@ pub struct Latency(Option<[f64; 4]>);
 
 impl Sample {
     pub fn of(interval: &Interval<Counters>) -> Self {
-        let (mut produces, mut fetches) = (Histogram::default(), Histogram::default());
+        let mut produces = Histogram::default();
+        let mut fetches = Histogram::default();
         for (before, after) in interval.shards() {
             produces.add(&after.produce_times.since(&before.produce_times));
             fetches.add(&after.fetch_times.since(&before.fetch_times));
         }
-        let (new, loads) = (interval.after.total().since(interval.before.total()), interval.shard_loads());
+        let new = interval.after.total().since(interval.before.total());
+        let loads = interval.shard_loads();
         Self {
             time_ms: interval.time_ms,
             interval_ms: interval.length.as_millis() as i64,

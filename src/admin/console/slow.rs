@@ -263,7 +263,8 @@ fn row(request: &SlowRequest, query: &Query) -> Value {
     const STAGES: [&str; Stage::ALL.len()] =
         ["queueMs", "localMs", "remoteMs", "throttleMs", "responseQueueMs", "sendMs"];
     let mut row = waiting_row(request, query);
-    (row["time"], row["totalMs"]) = (request.ended_at.0.into(), ms(request.times.total()).into());
+    row["time"] = request.ended_at.0.into();
+    row["totalMs"] = ms(request.times.total()).into();
     for (name, stage) in STAGES.into_iter().zip(Stage::ALL) {
         row[name] = ms(request.times.of(stage)).into();
     }

@@ -32,7 +32,8 @@ pub struct Connector {
 
 /// The registry's address, and the connector or why it cannot be served. `None` if the options name no port.
 pub fn read(config: &Config) -> Option<(String, Result<Connector, String>)> {
-    let (options, port) = (&config.options, format!("{REMOTE}.port"));
+    let options = &config.options;
+    let port = format!("{REMOTE}.port");
     // Without such an option, the JVM does not start its agent.
     if !options.properties.keys().any(|name| name.starts_with("com.sun.management")) {
         return None;

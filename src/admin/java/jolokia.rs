@@ -67,7 +67,9 @@ fn check_class_path(jar: &Jar<'_>, options: &Options) -> Result<(), String> {
 
 /// Splits `NAME=VALUE,...`, where a backslash escapes the next character.
 fn parse(arguments: &str) -> Result<Props, String> {
-    let (mut pairs, mut pair, mut chars) = (Vec::new(), String::new(), arguments.chars().chain([',']));
+    let mut pairs = Vec::new();
+    let mut pair = String::new();
+    let mut chars = arguments.chars().chain([',']);
     while let Some(c) = chars.next() {
         match c {
             '\\' => pair.extend(chars.next()),
@@ -88,7 +90,8 @@ impl<'a> Arguments<'a> {
         let outer = self.options.properties.get(&format!("jolokia.{name}"));
         let outer = outer.or(self.options.variables.get(&variable));
         let outer = outer.filter(|_| self.version.unwrap_or(ASSUMED) >= READS_ENVIRONMENT);
-        let (given, file) = (self.given.get(name), self.file.get(name));
+        let given = self.given.get(name);
+        let file = self.file.get(name);
         if given.is_none()
             && self.version.is_none()
             && outer.zip(file).is_some_and(|(one, other)| one != other)

@@ -292,7 +292,8 @@ impl Port {
     /// What clients get on this port that the verdict does not cover.
     fn other_service(&self, own: &[Listener]) -> Option<String> {
         let owner = owner(own, &self.address)?;
-        let (key, security) = (owner.keys.address, Security::of_listener(owner).text());
+        let key = owner.keys.address;
+        let security = Security::of_listener(owner).text();
         match &self.state {
             State::Off | State::Closed(_) => {
                 Some(format!("{key} serves metrics at {}, {security}", owner.address))

@@ -39,7 +39,8 @@ impl Passwords {
     /// Fails if no user could log in. Returns a warning otherwise, if there is one.
     pub fn validate(&self) -> Result<Option<String>, String> {
         let Passwords::Files { passwords, access } = self else { return Ok(None) };
-        let (entries, allowed) = (entries(passwords)?, allowed_users(access.as_deref())?);
+        let entries = entries(passwords)?;
+        let allowed = allowed_users(access.as_deref())?;
         if !entries.iter().any(|entry| allowed.contains(&entry.user)) {
             let access = access.as_deref().unwrap_or("the JDK's default access file");
             return Err(format!("no user of {passwords} is listed in {access}"));

@@ -166,7 +166,8 @@ mod tests {
         tls.set("ssl.truststore.location", "trustStore", data.join("ca.crt").to_str());
         tls.set("ssl.truststore.type", "trustStoreType", Some("PEM"));
         let tls = tls.load("jmx-exporter", &Props::new()).unwrap();
-        let (first, checked) = (tls.context().server_trust_pem(), maybe_reload(&tls, None));
+        let first = tls.context().server_trust_pem();
+        let checked = maybe_reload(&tls, None);
         std::fs::write(&file, "half").unwrap();
         let failed = maybe_reload(&tls, Some(checked));
         assert_eq!(tls.context().server_trust_pem(), first);

@@ -68,7 +68,9 @@ pub async fn accept(listener: TcpListener, service: Rc<Service<impl Beans + 'sta
             open.swap_remove(index).0.abort();
         }
         let standing = Rc::new(Cell::new((false, Instant::now())));
-        let (service, queries, own) = (Rc::clone(&service), Rc::clone(&queries), Rc::clone(&standing));
+        let service = Rc::clone(&service);
+        let queries = Rc::clone(&queries);
+        let own = Rc::clone(&standing);
         let task = tokio::task::spawn_local(async move {
             if let Err(error) = serve(stream, client, &service, &queries, &own).await {
                 log::debug("closed a JMX connection", &[("client", &client), ("reason", &error)]);

@@ -195,7 +195,8 @@ pub fn aspect(bean: &MBean, aspect: &Aspect) -> Vec<u8> {
 
 fn message(outcome: u8, write: impl FnOnce(&mut Writer) -> &mut Writer) -> Vec<u8> {
     // The id in the header is only for acknowledgements.
-    let (mut out, mut header) = (Writer::new(RETURN), [0; 15]);
+    let mut out = Writer::new(RETURN);
+    let mut header = [0; 15];
     header[0] = outcome;
     write(out.block(&header));
     out.finish()

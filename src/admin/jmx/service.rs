@@ -137,7 +137,8 @@ impl<B: Beans> Service<B> {
                 return reply::exception(&reply::SECURITY, &format!("Authentication failed! {reason}"));
             }
         };
-        let (id, now) = (new_id(&mut self.rng.borrow_mut()), Instant::now());
+        let id = new_id(&mut self.rng.borrow_mut());
+        let now = Instant::now();
         let mut sessions = self.sessions.borrow_mut();
         if sessions.len() >= SESSIONS_MAX
             && let Some(oldest) = sessions.iter().min_by_key(|(_, it)| it.used_at).map(|(id, _)| *id)

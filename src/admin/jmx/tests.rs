@@ -107,8 +107,10 @@ async fn log_in(service: &Service<Fixed>, peer: &Peer, password: &str) -> Vec<u8
 
 #[test]
 fn recorded_calls_of_a_java_client_get_their_results() {
-    let (service, peer, mut stub, mut transcript) =
-        (service(false), peer(PORT, false), REGISTRY, String::new());
+    let service = service(false);
+    let peer = peer(PORT, false);
+    let mut stub = REGISTRY;
+    let mut transcript = String::new();
     for (name, bytes) in recorded() {
         let Ok((Message::Call(target, call), size)) = call::parse(&bytes) else { panic!("{name}") };
         assert_eq!(size, bytes.len(), "{name}");
@@ -150,7 +152,8 @@ fn recorded_calls_of_a_java_client_get_their_results() {
 
 #[test]
 fn beans_are_read_only_in_a_session_over_tls_on_the_connectors_port() {
-    let (service, secure) = (service(true), peer(PORT, true));
+    let service = service(true);
+    let secure = peer(PORT, true);
     run(async {
         let count =
             async |peer: &Peer, id| shown(&service.respond(peer, id, Call::Read(call::Read::Count)).await);
@@ -172,8 +175,8 @@ fn beans_are_read_only_in_a_session_over_tls_on_the_connectors_port() {
 
 #[test]
 fn the_least_recently_used_jmx_session_ends_at_the_limit() {
-    let (service, peer) =
-        (Service::new(Fixed, Connector::default(), PORT, &Secret::new("")), peer(PORT, false));
+    let service = Service::new(Fixed, Connector::default(), PORT, &Secret::new(""));
+    let peer = peer(PORT, false);
     let sessions = Vec::from_iter((0..=SESSIONS_MAX).map(|_| id_in(&run(log_in(&service, &peer, "")))));
     assert_eq!(sessions.iter().filter(|id| service.has_session(id)).count(), SESSIONS_MAX);
     assert!(!service.has_session(&sessions[0]));
@@ -186,7 +189,8 @@ fn damaged_jmx_calls_are_rejected_without_a_panic() {
         assert!((0..bytes.len()).all(|size| call::parse(&bytes[..size]) == Err(Error::Incomplete)), "{name}");
         for _ in 0..150 {
             let mut damaged = bytes.clone();
-            let [index, value] = [rng.next_u64() as usize % bytes.len(), rng.next_u64() as usize];
+            let index = rng.next_u64() as usize % bytes.len();
+            let value = rng.next_u64() as usize;
             damaged[index] = [0, 0xff, 0x70 + (value / 4 % 16) as u8, (value / 4) as u8][value % 4];
             rmi::checks::messages(&damaged);
         }
@@ -200,7 +204,8 @@ fn neither_nesting_nor_back_references_exceed_the_depth_limit() {
         let mut reader = Reader::new(&bytes[1..]).unwrap();
         std::iter::repeat_with(|| reader.value()).enumerate().find_map(|(index, it)| Some((index, it.err()?)))
     };
-    let (mut nested, mut chained) = (Writer::new(0), Writer::new(0));
+    let mut nested = Writer::new(0);
+    let mut chained = Writer::new(0);
     chained.array(&OBJECTS, 0);
     for handle in 1..10_000 {
         nested.array(&OBJECTS, 1);

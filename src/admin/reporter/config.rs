@@ -58,7 +58,8 @@ fn read_listener(props: &Props) -> Result<Option<Listener>, Warning> {
 
 fn address(url: &str) -> Option<String> {
     let (host, port) = url.strip_prefix("http://")?.rsplit_once(':')?;
-    let (host, port) = (host.trim_matches(['[', ']']), port.parse::<u16>().ok()?);
+    let host = host.trim_matches(['[', ']']);
+    let port = port.parse::<u16>().ok()?;
     host.chars()
         .all(|c| c.is_ascii_alphanumeric() || "-%._:".contains(c))
         .then(|| options::address(host, port))

@@ -71,7 +71,8 @@ impl Reporter {
     }
 
     fn write(&mut self, name: &str, metric: &Metric, view: &View, history: &History, out: &mut Families) {
-        let (label_names, window) = (names::labels(metric), history.window_of(metric, view));
+        let label_names = names::labels(metric);
+        let window = history.window_of(metric, view);
         metric.values(view, &mut |keys, value| {
             let mut labels = prometheus::labels_of(metric, &label_names, keys);
             let (suffix, kind) = match (metric.kind, value) {

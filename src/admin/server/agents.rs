@@ -101,7 +101,8 @@ impl Server {
         request: Request<Incoming>,
         peer: Peer,
     ) -> HttpResponse {
-        let (path, is_shared) = (request.uri().path().to_owned(), endpoint.local.is_some());
+        let path = request.uri().path().to_owned();
+        let is_shared = endpoint.local.is_some();
         let is_local = endpoint.for_client(peer.address).agent.is_none();
         if is_local && !agent.serves(&path) {
             return self.serve(endpoint, request, peer).await;
@@ -141,7 +142,8 @@ impl Server {
         adds_own: bool,
         headers: &HeaderMap,
     ) -> HttpResponse {
-        let (began_at, mut own) = (Instant::now(), None);
+        let began_at = Instant::now();
+        let mut own = None;
         // Slow rules must not cost the client our own series.
         let client_timeout = headers.get("x-prometheus-scrape-timeout-seconds").filter(|_| adds_own);
         let deadline = began_at + scrape_timeout(client_timeout.and_then(|it| it.to_str().ok()));
@@ -177,7 +179,8 @@ impl Server {
         let filter = self.filter.borrow_mut().filter(&view);
         let snapshot = Arc::new(Snapshot::take(&view, &history, &filter).await);
         history.keep(view);
-        let (owned, expires_at) = (Arc::clone(&snapshot), Instant::now() + SNAPSHOT_LIFETIME);
+        let owned = Arc::clone(&snapshot);
+        let expires_at = Instant::now() + SNAPSHOT_LIFETIME;
         let timer = tokio::task::spawn_local(async move {
             tokio::time::sleep(SNAPSHOT_LIFETIME).await;
             drop(owned);

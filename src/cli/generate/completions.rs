@@ -125,12 +125,14 @@ fn described(words: &BTreeMap<String, String>, separator: char) -> String {
 }
 
 pub fn bash() -> String {
-    let (tree, mut cases) = (Tree::new(), String::new());
+    let tree = Tree::new();
+    let mut cases = String::new();
     let names =
         |words: &BTreeMap<String, String>| quote(&words.keys().cloned().collect::<Vec<_>>().join(" "));
     for (path, choices) in &tree.0 {
-        let (commands, options, valued) =
-            (names(&choices.commands), names(&choices.options), choices.valued.join(" "));
+        let commands = names(&choices.commands);
+        let options = names(&choices.options);
+        let valued = choices.valued.join(" ");
         let _ = writeln!(
             cases,
             "    {}) commands={commands} options={options} valued=' {valued} ';;",
@@ -160,10 +162,13 @@ complete -o default -F _corelog corelog
 }
 
 pub fn zsh() -> String {
-    let (tree, mut cases) = (Tree::new(), String::new());
+    let tree = Tree::new();
+    let mut cases = String::new();
     for (path, choices) in &tree.0 {
-        let (commands, options) = (described(&choices.commands, ':'), described(&choices.options, ':'));
-        let (path, valued) = (quote(path), choices.valued.join(" "));
+        let commands = described(&choices.commands, ':');
+        let options = described(&choices.options, ':');
+        let path = quote(path);
+        let valued = choices.valued.join(" ");
         let _ = writeln!(cases, "    {path}) subcommands=({commands}) flags=({options}) valued=({valued});;");
     }
     format!(
@@ -192,10 +197,13 @@ if [[ $funcstack[1] == _corelog ]]; then _corelog "$@"; else compdef _corelog co
 }
 
 pub fn fish() -> String {
-    let (tree, mut cases) = (Tree::new(), String::new());
+    let tree = Tree::new();
+    let mut cases = String::new();
     for (path, choices) in &tree.0 {
-        let (commands, options) = (described(&choices.commands, '\t'), described(&choices.options, '\t'));
-        let (path, valued) = (quote(path), choices.valued.join(" "));
+        let commands = described(&choices.commands, '\t');
+        let options = described(&choices.options, '\t');
+        let path = quote(path);
+        let valued = choices.valued.join(" ");
         let _ = writeln!(
             cases,
             "        case {path}\n            set commands {commands}\n            set options {options}\n            set valued {valued}"

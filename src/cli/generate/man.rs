@@ -25,7 +25,9 @@ pub fn pages() -> Vec<(String, String)> {
 fn page(title: &str, help: &str, related: &[String]) -> (String, String) {
     let mut paragraphs = help.split("\n\n").map(str::trim_end);
     let summary = paragraphs.next().unwrap_or_default().replace('\n', " ");
-    let (mut synopsis, mut description, mut sections) = (String::new(), String::new(), String::new());
+    let mut synopsis = String::new();
+    let mut description = String::new();
+    let mut sections = String::new();
     for paragraph in paragraphs {
         let (first, rest) = paragraph.split_once('\n').unwrap_or((paragraph, ""));
         let command = first
@@ -51,8 +53,9 @@ fn page(title: &str, help: &str, related: &[String]) -> (String, String) {
         }
     }
     let related: Vec<String> = related.iter().map(|name| format!("\\fB{}\\fR(1)", escape(name))).collect();
-    let (name, summary, version) =
-        (escape(title), escape(summary.trim_end_matches('.')), env!("CARGO_PKG_VERSION"));
+    let name = escape(title);
+    let summary = escape(summary.trim_end_matches('.'));
+    let version = env!("CARGO_PKG_VERSION");
     let text = format!(
         ".TH {} 1 \"\" \"Corelog {version}\" \"Corelog Manual\"\n.nh\n.ad l\n.SH NAME\n{name} \\- {summary}\n\
          .SH SYNOPSIS\n{synopsis}.SH DESCRIPTION\n{summary}.\n{description}{sections}.SH SEE ALSO\n{}\n",

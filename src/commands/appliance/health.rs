@@ -77,7 +77,8 @@ mod tests {
     }
 
     fn topic(leader: i32, replicas: &[i32], isr: &[i32]) -> Topic {
-        let (replicas, isr) = (replicas.to_vec(), isr.to_vec());
+        let replicas = replicas.to_vec();
+        let isr = isr.to_vec();
         let partitions = vec![Partition { index: 0, error_code: 0, leader, leader_epoch: 0, replicas, isr }];
         Topic { name: "t".into(), id: Default::default(), is_internal: false, error_code: 0, partitions }
     }

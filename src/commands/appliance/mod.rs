@@ -62,7 +62,8 @@ fn perform(options: &Options) -> Result<u8, String> {
         Action::Apply => {
             let mut steps = Vec::new();
             for (node, path) in nodes.zip(&options.paths) {
-                let (file, mut text) = (File::open(path).map_err(about(path))?, Vec::new());
+                let file = File::open(path).map_err(about(path))?;
+                let mut text = Vec::new();
                 file.take(CONFIG_SIZE_MAX + 1).read_to_end(&mut text).map_err(about(path))?;
                 let new_address = options.new_address.as_deref().unwrap_or(node);
                 steps.push((node, Change::Apply { text, new_address }));
@@ -73,12 +74,14 @@ fn perform(options: &Options) -> Result<u8, String> {
             let file = &File::open(path).map_err(about(path))?;
             let update = Update::read(file).map_err(about(path))?;
             update.signature(file).map_err(about(path))?;
-            let (id, allows_downgrade) = (&update.manifest.id, options.allows_downgrade);
+            let id = &update.manifest.id;
+            let allows_downgrade = options.allows_downgrade;
             let steps = nodes.map(|node| (node, Change::Update { file, id, allows_downgrade }));
             roll(&dir?, options, &steps.collect::<Vec<_>>())
         }
         Action::Rollback => {
-            let (dir, allows_downgrade) = (dir?, options.allows_downgrade);
+            let dir = dir?;
+            let allows_downgrade = options.allows_downgrade;
             let ids = previous_releases(&Client::new(&dir)?, &nodes.clone().collect::<Vec<_>>())?;
             let steps = nodes.zip(&ids).map(|(node, id)| (node, Change::Rollback { id, allows_downgrade }));
             roll(&dir, options, &steps.collect::<Vec<_>>())

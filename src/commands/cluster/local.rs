@@ -105,10 +105,13 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
         let hint = key.hint.map(|hint| format!("; {hint}")).unwrap_or_default();
         output::print_error(&output::visible(&format!("corelog: unknown setting {}{hint}", key.printable)));
     }
-    let (count, cluster) = (folders.len(), cluster_id(&first)?);
+    let count = folders.len();
+    let cluster = cluster_id(&first)?;
     let start = |folder| Node::start(folder, spec).map_err(|why| output::print_error(&why)).ok();
     let mut nodes: Vec<Node> = folders.into_iter().map_while(start).collect();
-    let (deadline, mut is_ready, mut is_healthy) = (Instant::now() + JOIN_TIMEOUT, false, true);
+    let deadline = Instant::now() + JOIN_TIMEOUT;
+    let mut is_ready = false;
+    let mut is_healthy = true;
     while is_healthy && is_at(&lock, &dir) && !dir.join(STOP_REQUEST).exists() {
         match signals.recv_timeout(if is_ready { POLL_INTERVAL } else { POLL_INTERVAL / 5 }) {
             // Each node logs a thread dump. One that is still starting has inherited the signal mask.
@@ -153,7 +156,8 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
 /// would write into the cluster that has the path by now. `restarted` has the folders of the nodes that may
 /// have been restarted by hand.
 fn stop_nodes(nodes: &mut [Node], restarted: &[PathBuf], has_folder: impl Fn() -> bool) -> bool {
-    let (mut is_clean, deadline) = (true, Instant::now() + stop::BROKERS_TIMEOUT);
+    let mut is_clean = true;
+    let deadline = Instant::now() + stop::BROKERS_TIMEOUT;
     // Brokers stop first, because controlled shutdown needs a controller.
     for is_controller in [false, true] {
         let mut together = Vec::from_iter(nodes.iter_mut().filter(|it| it.is_controller == is_controller));
@@ -186,10 +190,12 @@ fn resize_running(spec: &ClusterOptions, dir: &Path) -> Result<(), String> {
             spec.dir
         ));
     }
-    let (folders, (_, security)) = (prepare(spec, dir)?, load_client(spec)?);
+    let folders = prepare(spec, dir)?;
+    let (_, security) = load_client(spec)?;
     let cluster = cluster_id(&load(&folders[0], &[])?)?;
     for (id, folder) in (1..).zip(&folders).skip(count) {
-        let (address, deadline) = (client_address(&load(folder, &[])?)?, Instant::now() + JOIN_TIMEOUT);
+        let address = client_address(&load(folder, &[])?)?;
+        let deadline = Instant::now() + JOIN_TIMEOUT;
         while !broker_ids(&address, &security, &cluster).contains(&id) {
             if Instant::now() > deadline {
                 return Err(format!(
@@ -329,8 +335,8 @@ fn prepare(spec: &ClusterOptions, dir: &Path) -> Result<Vec<PathBuf>, String> {
     let mut rng = os::rng();
     File::create(dir.join(INCOMPLETE)).map_err(failed)?;
     let secrets = spec.is_secure.then(|| Secrets::create(dir)).transpose()?;
-    let (cluster_id, add_scram) =
-        (Uuid::random(&mut rng).to_string(), secrets.iter().flat_map(Secrets::users).collect());
+    let cluster_id = Uuid::random(&mut rng).to_string();
+    let add_scram = secrets.iter().flat_map(Secrets::users).collect();
     let args = FormatArgs { cluster_id, add_scram, ..FormatArgs::default() };
     let peers = peer_properties(count, port, spec.is_secure)?;
     for (id, folder) in (1..).zip(folders(count)) {
@@ -363,7 +369,8 @@ fn properties(id: u16, count: u16, first_port: u16, folder: &Path, protocol: &st
         true => (",controller", format!(",CONTROLLER://{}", address(id, 1))),
         false => ("", String::new()),
     };
-    let (factor, min_isr) = (count.min(3), if count >= 3 { 2 } else { 1 });
+    let factor = count.min(3);
+    let min_isr = if count >= 3 { 2 } else { 1 };
     let data = escaped(&folder.join("data"));
     format!(
         "node.id={id}\n\
@@ -411,7 +418,8 @@ impl Node {
         // An earlier run may have ended before it saw the request.
         take_start_request(&folder);
         let settings = load(&folder, &spec.overrides)?;
-        let (address, is_controller) = (client_address(&settings)?, settings.config.node.is_controller);
+        let address = client_address(&settings)?;
+        let is_controller = settings.config.node.is_controller;
         let admin = settings.admin.as_ref().filter(|_| settings.console.is_some());
         let console_url = admin.and_then(|listener| {
             let address = listener.address.to_socket_addrs().ok()?.min_by_key(SocketAddr::is_ipv6)?;
@@ -458,7 +466,8 @@ impl Node {
 /// Whether a port of the Java options is one that a node of the cluster listens on, now or once it is added.
 /// All nodes inherit the options, so the first to start would take the port and stop that node's start.
 fn has_java_conflict(settings: &Settings) -> bool {
-    let (node, step) = (&settings.config.node, i64::from(PORTS_PER_NODE));
+    let node = &settings.config.node;
+    let step = i64::from(PORTS_PER_NODE);
     let is_of_node = |port: u16| {
         node.listeners.iter().any(|own| {
             // Only the first nodes have a controller's port, which follows the clients' port.
@@ -494,7 +503,8 @@ fn welcome(nodes: &[Node], client_file: Option<&Path>) -> String {
     if let Some(url) = &nodes[0].console_url {
         let _ = writeln!(text, "\nThe web console is at {url}");
     }
-    let (corelog, mut bootstrap_server) = (output::program(), nodes[0].address.clone());
+    let corelog = output::program();
+    let mut bootstrap_server = nodes[0].address.clone();
     if let Some(file) = client_file.map(|file| output::shell_word(&file.to_string_lossy()).to_string()) {
         let _ = writeln!(
             text,

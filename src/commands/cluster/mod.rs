@@ -178,7 +178,8 @@ fn parse_start(words: &[String]) -> Result<Command, Exit> {
 
 fn parse_stop(words: &[String]) -> Result<Command, Exit> {
     args::check_help(STOP, words)?;
-    let (mut args, mut dir) = (Reader::new(STOP, words), DIR_DEFAULT.to_owned());
+    let mut args = Reader::new(STOP, words);
+    let mut dir = DIR_DEFAULT.to_owned();
     while args.next().is_some() {
         dir = if args.name() == "--dir" { args.value()? } else { return Err(args.unexpected()) };
     }
@@ -187,7 +188,9 @@ fn parse_stop(words: &[String]) -> Result<Command, Exit> {
 
 fn parse_recover(words: &[String]) -> Result<Command, Exit> {
     args::check_help(RECOVER, words)?;
-    let (mut args, mut file, mut is_forced) = (Reader::new(RECOVER, words), None, false);
+    let mut args = Reader::new(RECOVER, words);
+    let mut file = None;
+    let mut is_forced = false;
     while let Some(word) = args.next() {
         match word {
             "--force" => is_forced = true,

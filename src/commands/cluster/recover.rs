@@ -38,7 +38,8 @@ WARNING: everything that the lost controllers committed after this offset is los
 /// Returns the report to print.
 pub fn run(file: &str, is_forced: bool) -> Result<String, String> {
     let settings = settings::load(file, &[])?;
-    let (node, now) = (&settings.config.node, Now { mono: Mono(0), wall: os::wall_clock() });
+    let node = &settings.config.node;
+    let now = Now { mono: Mono(0), wall: os::wall_clock() };
     let dir = Path::new(&node.metadata_log_dir);
     if LogDirs::is_in_use(dir) {
         return Err(format!("a node is running on {}. Stop all nodes of the cluster first", dir.display()));

@@ -64,7 +64,8 @@ pub fn resize(dir: &Path, found: &[PathBuf], count: u16) -> Result<(), String> {
 /// Removes nodes from the peers of a node's console, which would otherwise warn for ever that they do not
 /// respond. A file that is not UTF-8, or a list on several lines, is the user's and stays as it is.
 fn remove_peers(folder: &Path, ids: &[i32], scratch: &Path) -> Result<(), String> {
-    let (file, key) = (folder.join(FILE), format!("{PEERS}="));
+    let file = folder.join(FILE);
+    let key = format!("{PEERS}=");
     let text = std::fs::read_to_string(&file).unwrap_or_default();
     let is_kept = |peer: &&str| !ids.iter().any(|id| peer.trim_start().starts_with(&format!("{id}@")));
     let edited = |line: &str| match line.strip_prefix(&key).filter(|list| !list.contains('\\')) {
@@ -126,7 +127,8 @@ fn format_node(first: &Settings, folder: &Path, props: &Props) -> Result<(), Str
     created.map_err(|error| format!("{}: {error}", folder.display()))?;
     write_private(&folder.join(FILE), lines.concat().as_bytes())?;
     let log_dirs = ("log.dirs".to_owned(), folder.join("data").to_string_lossy().into_owned());
-    let (settings, mut rng) = (load(folder, &[log_dirs])?, os::rng());
+    let settings = load(folder, &[log_dirs])?;
+    let mut rng = os::rng();
     Plan::new(&args, &settings, &mut rng)?.run(&mut rng, os::wall_clock(), &mut std::io::sink())?;
     write_private(&folder.join(START_REQUEST), &[])
 }

@@ -14,7 +14,8 @@ pub(super) const BROKERS_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Succeeds also if the cluster has stopped already.
 pub fn run(dir: &Path) -> Result<(), String> {
-    let (folders, request) = (existing_folders(dir), dir.join(STOP_REQUEST));
+    let folders = existing_folders(dir);
+    let request = dir.join(STOP_REQUEST);
     if folders.is_empty() {
         return Err(format!("{} holds no cluster. Check --dir", dir.display()));
     }

@@ -23,11 +23,13 @@ struct Mount {
 pub fn check(host: &Host, node: &Node) -> (Vec<Finding>, BTreeSet<String>) {
     let table = host.read("/proc/self/mountinfo").unwrap_or_default();
     let mounts: Vec<Mount> = table.lines().filter_map(Mount::parse).collect();
-    let (mut findings, mut disks) = (Vec::new(), BTreeSet::new());
+    let mut findings = Vec::new();
+    let mut disks = BTreeSet::new();
     let of_log_dirs = node.log_dirs.iter().filter_map(|dir| mount_of(&mounts, &host.resolve(dir)));
     let has_several_devices = of_log_dirs.map(|mount| &mount.device).collect::<BTreeSet<_>>().len() > 1;
     for dir in &node.dirs {
-        let (real, subject) = (host.resolve(dir), dir.to_string_lossy());
+        let real = host.resolve(dir);
+        let subject = dir.to_string_lossy();
         let Some(mount) = mount_of(&mounts, &real) else {
             findings.push(Finding::skipped("file-system", "its mount is unknown").about(&subject));
             continue;
@@ -109,8 +111,8 @@ fn mount_options(mount: &Mount) -> Vec<Finding> {
     let point = mount.point.display();
     let mut findings = vec![setting.judge(atime, &format!("mount {point} with {}", setting.value))];
     for option in mount.options.iter().collect::<BTreeSet<_>>() {
-        let (finding, change) =
-            (Finding::ok(setting.name, option), format!("mount {point} without {option}"));
+        let finding = Finding::ok(setting.name, option);
+        let change = format!("mount {point} without {option}");
         findings.push(match option.as_str() {
             "ro" => finding.fail("A node cannot write there.", &change),
             "nobarrier" | "barrier=0" => finding.fail(
@@ -146,7 +148,8 @@ fn appends(host: &Host, node: &Node, mount: &Mount, has_several_devices: bool) -
     if !["xfs", "ext4"].contains(&mount.kind.as_str()) {
         return None;
     }
-    let (is_xfs, is_lazy) = (mount.kind == "xfs", mount.options.iter().any(|option| option == "lazytime"));
+    let is_xfs = mount.kind == "xfs";
+    let is_lazy = mount.options.iter().any(|option| option == "lazytime");
     let is_recent = kernel::release(host).1.is_some_and(|version| version >= (7, 0));
     let blocking = Finding::ok(CHECK, "the kernel cannot refuse one that would block");
     let can_refuse = is_recent && is_xfs && is_lazy;

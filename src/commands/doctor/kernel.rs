@@ -51,7 +51,8 @@ pub fn limits(host: &Host, node: &Node) -> [Finding; 3] {
         let limits = host.field(&file, label).unwrap_or_default();
         // The node leaves the soft limit of processes as it is.
         let limit = limits.split_whitespace().nth(usize::from(name != "nproc"));
-        let (value, in_unit) = (setting.value, setting.value.replace("unlimited", "infinity"));
+        let value = setting.value;
+        let in_unit = setting.value.replace("unlimited", "infinity");
         let change = format!(
             "set {directive}={in_unit} in the systemd unit, or {name} to {value} in /etc/security/limits.conf"
         );

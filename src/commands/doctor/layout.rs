@@ -84,8 +84,8 @@ pub fn check(host: &Host, node: &Node, disks: &BTreeSet<String>) -> Vec<Finding>
         vec![layout, Finding::ok("kernel-arguments", arguments), interrupts(host, &machine, &plan)];
     findings.extend(plan.cards.iter().map(|card| card_queues(host, &plan, card).about(&card.card.name)));
     for disk in plan.unmerged.iter().filter(|disk| disks.contains(*disk)) {
-        let (write, why) =
-            (Write::unmerged(disk), "Looking for requests to merge costs CPU time, and gains an SSD little.");
+        let write = Write::unmerged(disk);
+        let why = "Looking for requests to merge costs CPU time, and gains an SSD little.";
         findings.extend(host.read(&write.path).map(|found| {
             let finding = Finding::ok(QUEUES, format!("nomerges is {found}")).about(disk);
             if write.is_in(&found) { finding } else { finding.warn(why, &command(&write)) }

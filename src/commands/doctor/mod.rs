@@ -144,7 +144,8 @@ impl Finding {
 }
 
 pub fn parse(words: &[String]) -> Result<Options, Exit> {
-    let (mut args, mut options) = (Reader::new(HELP, words), Options::default());
+    let mut args = Reader::new(HELP, words);
+    let mut options = Options::default();
     while let Some(word) = args.next() {
         match args.name() {
             "--help" | "-h" => return Err(Exit::Help(HELP.into())),

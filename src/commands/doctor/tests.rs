@@ -129,7 +129,8 @@ fn a_host_with_the_recommended_values_passes_and_every_row_is_checked() {
 #[test]
 fn untuned_host_gets_advice_with_reasons() {
     let mut fake = Fake::new("untuned");
-    (fake.host.ring, fake.host.is_clock_synchronised) = (Err(RingUnavailable::BySysctl(2)), Some(false));
+    fake.host.ring = Err(RingUnavailable::BySysctl(2));
+    fake.host.is_clock_synchronised = Some(false);
     fake.limits("1024 4096", "65536 65536", "100 96000");
     fake.mount("ext4", "rw", "rw,nobarrier,discard");
     for (file, text) in [
@@ -362,7 +363,9 @@ fn settings_that_do_not_matter_on_this_host_are_not_reported() {
     fake.write("/proc/sys/vm/dirty_ratio", "0");
     fake.write("/proc/sys/vm/dirty_bytes", "8192000000");
     fake.write("/proc/irq/30/effective_affinity_list", "5");
-    (fake.host.ring, fake.node.wants_epoll, fake.node.cpus) = (Err(RingUnavailable::TooOld), true, None);
+    fake.host.ring = Err(RingUnavailable::TooOld);
+    fake.node.wants_epoll = true;
+    fake.node.cpus = None;
     assert_eq!(fake.summary(), ("skipped io_uring, skipped memlock, skipped interrupts".to_owned(), 0));
     fake.write("/proc/self/status", "Cpus_allowed_list:\t2-7");
     assert!(fake.summary().0.ends_with("warning interrupts"), "a CPU set of its own pins the shards");

@@ -224,7 +224,8 @@ fn describe_log_dir(dir: &Path, found: &LogDir, image: &Image, out: &mut String)
             Ok(scan) => {
                 let Loaded { log_start, end, segments, .. } = &scan.loaded;
                 let bytes: u64 = segments.iter().map(|segment| u64::from(segment.tip.size)).sum();
-                let (start, end) = (log_start.to_string(), end.to_string());
+                let start = log_start.to_string();
+                let end = end.to_string();
                 let _ =
                     writeln!(out, "{name:width$} {start:>12} {end:>12} {:>8} {bytes:>14}", segments.len());
                 for fault in scan.faults() {
@@ -242,7 +243,8 @@ fn describe_log_dir(dir: &Path, found: &LogDir, image: &Image, out: &mut String)
 }
 
 fn describe_partition(partition: &PartitionDir, found: &LogDir, scan: &LogScan) -> String {
-    let (loaded, mut out) = (&scan.loaded, String::new());
+    let loaded = &scan.loaded;
+    let mut out = String::new();
     let id = partition.topic_id.map_or("that cannot be read".to_owned(), |id| id.to_string());
     let _ = writeln!(out, "{}: topic id {id}", partition.path.display());
     let _ = writeln!(

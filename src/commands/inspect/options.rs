@@ -36,7 +36,8 @@ pub fn parse(words: &[String]) -> Result<Options, Exit> {
     if words.iter().any(|word| args::name(word) == "--remote") {
         return parse_remote(args).map(Options::Remote);
     }
-    let (mut dirs, mut takes_over) = (Vec::new(), false);
+    let mut dirs = Vec::new();
+    let mut takes_over = false;
     while let Some(word) = args.next() {
         match word {
             "--takeover" => takes_over = true,
@@ -53,7 +54,9 @@ pub fn parse(words: &[String]) -> Result<Options, Exit> {
 }
 
 fn parse_remote(mut args: Reader<'_>) -> Result<RemoteOptions, Exit> {
-    let (mut file, mut bootstrap_server, mut command_config) = (None, None, None);
+    let mut file = None;
+    let mut bootstrap_server = None;
+    let mut command_config = None;
     while args.next().is_some() {
         match args.name() {
             "--remote" => file = Some(args.script_value()?),

@@ -186,7 +186,8 @@ impl Disk for Overlay {
             let modified = entries.iter().find(|entry| entry.name == name).map(|entry| entry.modified);
             entries.retain(|entry| entry.name != name);
             if let Some(content) = content {
-                let (len, modified) = (lock(content).len(), modified.unwrap_or(Timestamp::NONE));
+                let len = lock(content).len();
+                let modified = modified.unwrap_or(Timestamp::NONE);
                 entries.push(DirEntry { name, is_dir: false, len, modified });
             }
         }
@@ -220,7 +221,8 @@ impl File for Opened {
     }
 
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
-        let (from, mut content) = (position as usize, lock(&self.0));
+        let from = position as usize;
+        let mut content = lock(&self.0);
         // After a kill startup rewrites the tail of the metadata log in place, and its segments may be large.
         if content.is_same_below(bytes, position)? {
             return Ok(());

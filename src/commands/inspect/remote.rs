@@ -81,7 +81,8 @@ fn read_metadata(cluster: &mut Cluster) -> Result<Logs, Exception> {
             let offset = cluster.offsets(&[(name.clone(), time)])?.remove(&name);
             offset.unwrap_or_else(|| Err(Exception::terse("no offset"))).map(Offset)
         };
-        let (mut offset, end) = (offset_at(EARLIEST)?, offset_at(LATEST)?);
+        let mut offset = offset_at(EARLIEST)?;
+        let end = offset_at(LATEST)?;
         let mut empty_count = 0;
         while offset < end {
             let leader = cluster.leader(METADATA_TOPIC, index)?;
@@ -140,7 +141,8 @@ fn describe(logs: &Logs, topic_ids: &BTreeSet<Uuid>, audit: &Audit) -> (String, 
         let shown = |offset: Option<Offset>| offset.map_or("-".to_owned(), |offset| offset.to_string());
         let start = shown(log.finished().map(|segment| segment.base).min());
         let end = shown(log.finished().map(|segment| segment.last.plus(1)).max());
-        let ((count, bytes), unfinished) = (log.finished_size(), log.unfinished().count());
+        let (count, bytes) = log.finished_size();
+        let unfinished = log.unfinished().count();
         let name = format!("{}-{partition}", output::visible(topic));
         let _ = writeln!(out, "{name:width$} {start:>12} {end:>12} {count:>8} {bytes:>14} {unfinished:>10}");
         if !topic_ids.contains(id) {

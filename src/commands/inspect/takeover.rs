@@ -105,7 +105,8 @@ fn scan(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
         held.push(LockedDir { path: dir.clone(), id, restarted: None });
     }
     let first = first.ok_or("no directory was named")?;
-    let (disk, now) = (Overlay::default(), os::wall_clock());
+    let disk = Overlay::default();
+    let now = os::wall_clock();
     let mut partitions = Vec::new();
     for dir in &dirs {
         let listed = open_log_dir(&StdDisk, dir).and_then(|mut listed| {
@@ -135,7 +136,8 @@ fn scan(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
 
 /// Reports the dynamic configs that a start cannot honour, and applies the others.
 fn dynamic_configs(config: &StaticConfig, image: &Image, found: &mut Findings) -> Layers {
-    let (none, id) = (Props::new(), config.node.id);
+    let none = Props::new();
+    let id = config.node.id;
     let cluster = image.cluster_config().unwrap_or(&none);
     let layers = Dynamic { cluster, broker: image.broker_config(BrokerId(id)).unwrap_or(&none) };
     let all = verdict::of(config, &Notices::default(), Some(layers), Host::Other).dynamic;
@@ -233,7 +235,8 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, layers: &Layers, out: &mut
         let name = partition.path.file_name().unwrap_or_default().to_string_lossy();
         out.changes.push(format!("{name}: {what}"));
     };
-    let (mut whole, mut leftovers) = (0, 0);
+    let mut whole = 0;
+    let mut leftovers = 0;
     for partition in &found.partitions {
         let name = &partition.name;
         for fault in quorum_faults(partition) {

@@ -127,7 +127,8 @@ fn judge_topic(survey: &Survey, topic: &Topic, config: &TopicConfig, report: &mu
         }
         // A replica that a reassignment adds counts only once it is in sync.
         let counts = |id: &&i32| partition.isr.contains(id) || adding.is_none_or(|it| !it.contains(id));
-        let (replicas, isr) = (partition.replicas.iter().filter(counts).count(), partition.isr.len());
+        let replicas = partition.replicas.iter().filter(counts).count();
+        let isr = partition.isr.len();
         let is_down = |id: &&i32| survey.nodes.get(id).is_none_or(|node| !node.is_broker);
         for id in partition.replicas.iter().filter(is_down) {
             let remedy = "Start them, or move their replicas to other brokers.";

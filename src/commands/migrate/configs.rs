@@ -155,7 +155,9 @@ fn remedy(key: &str) -> &'static str {
 /// A start stops at the first error. This reports it and, if it is about one key, continues without that key.
 fn load(id: i32, configs: &Configs, report: &mut Report) -> Option<(Settings, Verdict)> {
     let dynamic = Dynamic { cluster: &configs.cluster, broker: &configs.broker };
-    let (mut props, mut last, mut is_reduced) = (configs.judged(), None, false);
+    let mut props = configs.judged();
+    let mut last = None;
+    let mut is_reduced = false;
     loop {
         let cause = match settings::from_props(props.clone(), &[], None) {
             Err(error) => error.message,

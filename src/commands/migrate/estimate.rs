@@ -24,20 +24,28 @@ pub fn estimate(growths: &[Growth], steps: &Steps) -> Option<Records> {
         let sums = topics.entry(&growth.partition.0).or_default();
         sums.0 += growth.count();
         if let Some(bytes) = growth.bytes {
-            (sums.1, sums.2) = (sums.1 + growth.count(), sums.2 + bytes as f64);
+            sums.1 = sums.1 + growth.count();
+            sums.2 = sums.2 + bytes as f64;
         }
     }
     // Sums over all offsets, and over those of the polled topics.
-    let (mut count, mut stored, mut polled, mut least, mut most) = (0.0, 0.0, 0.0, 0.0, 0.0);
+    let mut count = 0.0;
+    let mut stored = 0.0;
+    let mut polled = 0.0;
+    let mut least = 0.0;
+    let mut most = 0.0;
     for (topic, (weight, offsets, bytes)) in topics {
         let steps = steps.get(topic);
         let of_steps = || steps?.iter().copied().reduce(|sum, it| (sum.0 + it.0, sum.1 + it.1));
         let mean = (offsets > 0.0).then(|| bytes / offsets);
         let Some(mean) = mean.or_else(|| of_steps().map(|sum| sum.1 as f64 / sum.0 as f64)) else { continue };
-        (count, stored) = (count + weight, stored + weight * mean);
+        count = count + weight;
+        stored = stored + weight * mean;
         if let Some(steps) = steps {
             let (low, high) = header_bytes(mean, steps);
-            (polled, least, most) = (polled + weight, least + weight * low, most + weight * high);
+            polled = polled + weight;
+            least = least + weight * low;
+            most = most + weight * high;
         }
     }
     let (least, most) = if polled > 0.0 { (least / polled, most / polled) } else { (0.0, HEADER as f64) };
@@ -115,14 +123,16 @@ mod tests {
         let mut steps = vec![(0, 0); 600 / pause];
         for step in &mut steps {
             for _ in 0..pause + next() % pause {
-                let (mut batch, count) = (BatchBuilder::new(Offset(0)), records(next()));
+                let mut batch = BatchBuilder::new(Offset(0));
+                let count = records(next());
                 for _ in 0..count {
                     batch.append(Timestamp(0), None, Some(&[0; 200][..size(next())]), []);
                 }
                 *step = (step.0 + count as i64, step.1 + batch.finish().len() as i64);
             }
         }
-        let (offsets, bytes) = (steps.iter().map(|it| it.0).sum(), steps.iter().map(|it| it.1).sum());
+        let offsets = steps.iter().map(|it| it.0).sum();
+        let bytes = steps.iter().map(|it| it.1).sum();
         let growth =
             Growth { partition: ("t".to_owned(), 0), leader: 1, offsets: 0..offsets, bytes: Some(bytes) };
         (growth, [("t".to_owned(), steps)].into())

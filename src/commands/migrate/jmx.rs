@@ -186,7 +186,8 @@ impl Link {
 impl Stub {
     /// A `RemoteObject` writes its kind of reference, the host, the port, any socket factory and the id.
     fn parse(stub: &Value) -> Option<Self> {
-        let (mut bytes, mut has_tls) = (Vec::new(), false);
+        let mut bytes = Vec::new();
+        let mut has_tls = false;
         for item in stub.items() {
             match item {
                 Value::Bytes(block) => bytes.extend_from_slice(block),

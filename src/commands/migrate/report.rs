@@ -89,7 +89,9 @@ impl Report {
         let is_same = |it: &Finding| it.severity == severity && it.message == message && it.remedy == remedy;
         let index = self.findings.iter().position(is_same).unwrap_or(self.findings.len());
         if index == self.findings.len() {
-            let (remedy, nodes, topics) = (remedy.to_owned(), BTreeSet::new(), BTreeSet::new());
+            let remedy = remedy.to_owned();
+            let nodes = BTreeSet::new();
+            let topics = BTreeSet::new();
             self.findings.push(Finding { severity, check, message, remedy, nodes, topics });
         }
         &mut self.findings[index]

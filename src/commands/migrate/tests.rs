@@ -63,7 +63,9 @@ fn cluster(level: i16, configs: &str) -> Survey {
 }
 
 fn add_topic(survey: &mut Survey, name: &str, replicas: &[i32], isr: &[i32], configs: &[(&str, &str, i8)]) {
-    let (leader, replicas, isr) = (isr.first().copied().unwrap_or(-1), replicas.to_vec(), isr.to_vec());
+    let leader = isr.first().copied().unwrap_or(-1);
+    let replicas = replicas.to_vec();
+    let isr = isr.to_vec();
     let partitions = vec![Partition { index: 0, error_code: 0, leader, leader_epoch: 0, replicas, isr }];
     survey.topics.push(Topic {
         name: name.into(),
@@ -259,7 +261,8 @@ fn a_takeover_of_kafka_3_is_called_an_upgrade() {
 #[test]
 fn only_a_default_that_changes_makes_a_future_timestamp_matter() {
     let loses = |entries: &[(&str, &str, i8)]| TopicConfig::new(entries).loses_future_timestamps;
-    let (key, any) = ("message.timestamp.after.max.ms", "9223372036854775807");
+    let key = "message.timestamp.after.max.ms";
+    let any = "9223372036854775807";
     assert!(loses(&[(key, any, 5)]) && loses(&[]));
     assert!(!loses(&[(key, any, 1)]) && !loses(&[(key, any, 4)]) && !loses(&[(key, "3600000", 5)]));
     assert!(!loses(&[(key, any, 5), ("message.timestamp.type", "LogAppendTime", 1)]));
@@ -432,10 +435,8 @@ fn a_zookeeper_broker_is_found_without_any_permission() {
         }
         _ => Reply::Default,
     };
-    let (options, mut report) = (
-        Options { bootstrap_server: brokers(2, &[0], script).join(","), ..Options::default() },
-        Report::default(),
-    );
+    let options = Options { bootstrap_server: brokers(2, &[0], script).join(","), ..Options::default() };
+    let mut report = Report::default();
     examine(&options, &mut report).unwrap();
     let report = report.to_json();
     assert_eq!(find(&report, "blockers", "ZooKeeper")["nodes"], json!([0, 1]));

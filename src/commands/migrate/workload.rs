@@ -171,7 +171,8 @@ fn watch(cluster: &mut Cluster, period: Duration) -> Result<Traffic, Exception> 
 
 impl Snapshot {
     fn take(cluster: &mut Cluster, topics: &[Topic]) -> Result<Self, Exception> {
-        let (began, mut sizes) = (Instant::now(), BTreeMap::new());
+        let began = Instant::now();
+        let mut sizes = BTreeMap::new();
         let ends = read_offsets(cluster, topics, LATEST)?;
         let at = began + began.elapsed() / 2;
         for node in cluster.nodes()? {
@@ -296,7 +297,8 @@ fn offsets_count(growths: &[Growth]) -> f64 {
 /// Evenly spaced offsets among all new ones, so that each partition is sampled by its share of the records.
 pub fn points(growths: &[Growth], count: usize) -> Vec<(&Growth, i64)> {
     let step = offsets_count(growths) / count as f64;
-    let (mut points, mut next) = (Vec::new(), step / 2.0);
+    let mut points = Vec::new();
+    let mut next = step / 2.0;
     for growth in growths {
         while next < growth.count() {
             points.push((growth, growth.offsets.start + next as i64));
@@ -309,7 +311,10 @@ pub fn points(growths: &[Growth], count: usize) -> Vec<(&Growth, i64)> {
 
 /// Measures the records that follow each point. No group is joined and no offset is committed.
 fn sample(cluster: &mut Cluster, growths: &[Growth]) -> Option<Records> {
-    let (mut points_count, mut weight, mut size, mut keyed) = (0.0, 0.0, 0.0, 0.0);
+    let mut points_count = 0.0;
+    let mut weight = 0.0;
+    let mut size = 0.0;
+    let mut keyed = 0.0;
     // By codec: the points, and the sum of their ratios.
     let mut codecs: BTreeMap<&'static str, (usize, f64)> = BTreeMap::new();
     // A dead broker costs one timeout, not one for each point.
@@ -327,7 +332,10 @@ fn sample(cluster: &mut Cluster, growths: &[Growth]) -> Option<Records> {
             batch.map(|it| (it.codec(), it.payload().len() as f64 / f64::from(it.record_count().max(1))));
         let (topic, index) = growth.partition.clone();
         let mut fetched = Fetched::new(topic, index, bytes, Offset(from), Vec::new());
-        let (mut count, mut bytes, mut keys, mut end) = (0, 0, 0, from);
+        let mut count = 0;
+        let mut bytes = 0;
+        let mut keys = 0;
+        let mut end = from;
         while count < POINT_RECORDS_MAX
             && let Ok(Some(record)) = fetched.next_record()
         {
@@ -335,12 +343,14 @@ fn sample(cluster: &mut Cluster, growths: &[Growth]) -> Option<Records> {
                 record.headers.into_iter().flatten().map(|it| it.key.len() + it.value.map_or(0, <[u8]>::len));
             bytes += record.value.map_or(0, <[u8]>::len) + headers.sum::<usize>();
             keys += usize::from(record.key.is_some());
-            (count, end) = (count + 1, record.offset + 1);
+            count = count + 1;
+            end = record.offset + 1;
         }
         if count == 0 {
             continue;
         }
-        let (share, mean) = (count as f64 / (end - from).max(1) as f64, bytes as f64 / count as f64);
+        let share = count as f64 / (end - from).max(1) as f64;
+        let mean = bytes as f64 / count as f64;
         points_count += 1.0;
         weight += share;
         size += share * mean;
@@ -367,7 +377,8 @@ fn sample(cluster: &mut Cluster, growths: &[Growth]) -> Option<Records> {
 }
 
 fn fetch(cluster: &mut Cluster, growth: &Growth, offset: i64) -> Result<Vec<u8>, Exception> {
-    let (topic, partition) = (growth.partition.0.as_str().into(), growth.partition.1);
+    let topic = growth.partition.0.as_str().into();
+    let partition = growth.partition.1;
     let wanted = FetchPartition {
         partition,
         fetch_offset: offset,
@@ -386,9 +397,11 @@ fn fetch(cluster: &mut Cluster, growth: &Growth, offset: i64) -> Result<Vec<u8>,
 
 /// Polls the ends of some logs. With small batches, their header is a large part of a log.
 fn poll_steps(cluster: &mut Cluster, growths: &[Growth], time: Duration) -> Steps {
-    let (mut steps, mut silent) = (Steps::new(), BTreeSet::new());
+    let mut steps = Steps::new();
+    let mut silent = BTreeSet::new();
     for (growth, _) in points(growths, POLL_POINTS) {
-        let (began, mut ends) = (Instant::now(), Vec::new());
+        let began = Instant::now();
+        let mut ends = Vec::new();
         while began.elapsed() < time && !silent.contains(&growth.leader) {
             let poll = |connection: &mut Connection| poll_end(connection, &growth.partition);
             let Ok(end) = cluster.call("listOffsets", Route::Live(growth.leader), poll) else {
@@ -434,7 +447,8 @@ fn poll_end(
 fn count_consumers(cluster: &mut Cluster, growths: &[Growth]) -> Option<(f64, f64)> {
     let counts: BTreeMap<&PartitionName, f64> =
         growths.iter().map(|it| (&it.partition, it.count())).collect();
-    let (mut read, mut members) = (0.0, 0.0);
+    let mut read = 0.0;
+    let mut members = 0.0;
     let listed = cluster.list_groups(&[], &["Stable"]).ok()?.into_iter().take(GROUPS_MAX);
     for group in cluster.describe_groups(&Vec::from_iter(listed.map(|group| group.id))).into_values() {
         let group = match group {

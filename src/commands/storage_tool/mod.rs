@@ -45,7 +45,8 @@ pub fn run(command: &Storage) -> u8 {
 }
 
 fn info(settings: &Settings) -> (String, u8) {
-    let (mut found, mut problems) = (Vec::new(), Vec::new());
+    let mut found = Vec::new();
+    let mut problems = Vec::new();
     let mut first: Option<MetaProperties> = None;
     for dir in &settings.all_dirs() {
         let shown = dir.display().to_string();

@@ -196,7 +196,8 @@ fn storage_options(command: &str, words: &[String]) -> Result<Vec<(char, String)
             loop {
                 let letter = letters.next();
                 let option = known().find(|(_, _, short, _)| Some(*short) == letter).ok_or_else(unknown)?;
-                let (&(_, _, short, takes_value), rest) = (option, letters.as_str());
+                let &(_, _, short, takes_value) = option;
+                let rest = letters.as_str();
                 if takes_value || rest.is_empty() || rest.starts_with('=') {
                     break (option, (!rest.is_empty()).then(|| rest.strip_prefix('=').unwrap_or(rest)));
                 }

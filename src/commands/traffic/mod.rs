@@ -101,7 +101,8 @@ impl Subject {
 
 pub fn parse(subject: Subject, words: &[String]) -> Result<Options, Exit> {
     let help = if subject == Subject::Clients { CLIENTS_HELP } else { SLOW_REQUESTS_HELP };
-    let (mut args, mut options) = (Reader::new(help, words), Options { subject, ..Options::default() });
+    let mut args = Reader::new(help, words);
+    let mut options = Options { subject, ..Options::default() };
     while args.next().is_some() {
         match (args.name(), subject) {
             ("--help" | "-h", _) => return Err(Exit::Help(help.into())),
@@ -120,7 +121,8 @@ pub fn parse(subject: Subject, words: &[String]) -> Result<Options, Exit> {
                     Some(seconds.ok_or_else(|| args.invalid("must be a period such as 90s, 10m or 2h"))?);
             }
             ("--cause", Subject::SlowRequests) => {
-                let (given, known) = (args.value()?, shards::report::Cause::NAMES);
+                let given = args.value()?;
+                let known = shards::report::Cause::NAMES;
                 let cause = known.into_iter().find(|name| *name == given);
                 options.cause =
                     Some(cause.ok_or_else(|| args.invalid(&format!("must be one of {}", known.join(", "))))?);

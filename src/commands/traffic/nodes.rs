@@ -48,8 +48,8 @@ pub fn read(options: &Options, route: &str) -> Result<Figures, String> {
     cluster.set_quiet();
     cluster.set_timeout(BROKER_TIMEOUT);
     let unreachable = |exception| format!("{servers}: {}", message(exception));
-    let (cluster_id, mut brokers) =
-        (cluster.id().map_err(unreachable)?, cluster.nodes().map_err(unreachable)?);
+    let cluster_id = cluster.id().map_err(unreachable)?;
+    let mut brokers = cluster.nodes().map_err(unreachable)?;
     // The named broker is the one most likely to be reachable.
     brokers.sort_by_key(|it| !servers.contains(&format!("{}:{}", it.host, it.port)));
     for broker in brokers {

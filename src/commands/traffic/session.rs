@@ -52,8 +52,9 @@ impl Credentials {
         kafka_client::providers::resolve(&mut props).map_err(|error| error.message)?;
         let mut client = Client::new(&tls::Settings::of_client(&|key| props.get(key).map(String::as_str))?)?;
         client.proxy_rules = tls::proxy::Rules::Direct;
-        (client.connect_timeout, client.timeout, client.body_size_max) =
-            (CONNECT_TIMEOUT, TIMEOUT, RESPONSE_SIZE_MAX);
+        client.connect_timeout = CONNECT_TIMEOUT;
+        client.timeout = TIMEOUT;
+        client.body_size_max = RESPONSE_SIZE_MAX;
         let read = |path: &str| std::fs::read_to_string(path).map_err(|error| format!("{path}: {error}"));
         Ok(Self {
             client,
@@ -160,7 +161,8 @@ impl<'a> Session<'a> {
     }
 
     fn send(&self, route: &str, body: Option<&Value>) -> Result<Response, String> {
-        let (client, url) = (&self.credentials.client, self.url_of(route));
+        let client = &self.credentials.client;
+        let url = self.url_of(route);
         match body {
             Some(body) => client.post(&url, &self.headers(), body.to_string().as_bytes()),
             None => client.get(&url, &self.headers()),
@@ -220,7 +222,8 @@ mod tests {
     /// Whether a console that responds with 401 and this text gets the password that is meant for node 1.
     fn gets_password(text: &str) -> bool {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let (address, size) = (listener.local_addr().unwrap(), text.len());
+        let address = listener.local_addr().unwrap();
+        let size = text.len();
         let response =
             format!("HTTP/1.1 401 Unauthorized\r\nconnection: close\r\ncontent-length: {size}\r\n\r\n{text}");
         let console = std::thread::spawn(move || {

@@ -84,7 +84,8 @@ impl Release {
 
 impl Config {
     pub fn read(root: &Node, version: Version) -> Result<Self, Remark> {
-        let (release, mut notes) = (Release::of(version), Vec::new());
+        let release = Release::of(version);
+        let mut notes = Vec::new();
         let mut root = root.clone();
         for (key, first) in NEWER_KEYS.into_iter().filter(|(_, first)| version < *first) {
             let text = format!("{key} has no effect: exporter {version} ignores it, unlike {first}");

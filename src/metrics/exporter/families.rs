@@ -40,7 +40,8 @@ impl Families {
     }
 
     pub fn add(&mut self, series: &Series, subject: &Subject<'_>, value: f64) {
-        let (mut name, mut origin) = (&*series.name, String::new());
+        let mut name = &*series.name;
+        let mut origin = String::new();
         if self.release == Release::From1_0 {
             while let Some(stem) = RESERVED_SUFFIXES.iter().find_map(|suffix| name.strip_suffix(suffix)) {
                 name = if stem.is_empty() { &name[1..] } else { stem };
@@ -63,7 +64,8 @@ impl Families {
         let release = self.release;
         let mut families = self.finished();
         let mut text = String::with_capacity(own.len());
-        let (mut rest, mut own_names) = (own, HashSet::new());
+        let mut rest = own;
+        let mut own_names = HashSet::new();
         while !rest.is_empty() {
             let (block, after) = rest.split_at(rest.find("\n# HELP ").map_or(rest.len(), |at| at + 1));
             rest = after;
@@ -78,11 +80,13 @@ impl Families {
             }
         }
         for (name, Family { kind, help, samples }) in &families {
-            let (mut declared, mut kind) = (name.clone(), *kind);
+            let mut declared = name.clone();
+            let mut kind = *kind;
             if kind == Kind::Counter && release == Release::From0_15 && !name.ends_with("_total") {
                 declared += "_total";
                 if families.contains_key(&declared) || own_names.contains(&declared) {
-                    (declared, kind) = (name.clone(), Kind::Untyped);
+                    declared = name.clone();
+                    kind = Kind::Untyped;
                 }
             }
             let kind = match kind {
@@ -176,7 +180,8 @@ fn identity(labels: &str) -> Vec<String> {
 
 /// Splits labels at the commas outside quotes.
 fn pairs(labels: &str) -> Vec<&str> {
-    let (mut is_quoted, mut is_escaped) = (false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     let is_separator = |c| {
         is_quoted ^= c == '"' && !is_escaped;
         is_escaped = c == '\\' && !is_escaped;

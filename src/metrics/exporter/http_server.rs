@@ -94,7 +94,8 @@ impl User {
     pub async fn accepts(&self, header: &[u8]) -> bool {
         let Some((name, password)) = credentials(header) else { return false };
         if let (None, Some(hash)) = (self.password.get(), &self.hash) {
-            let (hash, candidate) = (Arc::clone(hash).lock_owned().await, password.clone());
+            let hash = Arc::clone(hash).lock_owned().await;
+            let candidate = password.clone();
             let is_right = tokio::task::spawn_blocking(move || hash.is_of(candidate.expose()));
             if is_right.await.unwrap_or(false) {
                 let _ = self.password.set(password.clone());

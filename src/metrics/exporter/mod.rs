@@ -200,7 +200,8 @@ impl Rules {
             .and_then(|it| Config::read(&it, version).map_err(|it| located(&self.file, &it)))
         {
             Ok(config) => {
-                (self.config, self.cache) = (Arc::new(config), Cache::default());
+                self.config = Arc::new(config);
+                self.cache = Cache::default();
                 self.is_stale = false;
                 self.reloads_count += 1;
                 log::info("reloaded the JMX exporter's rules", &[("file", &self.file)]);

@@ -142,7 +142,8 @@ impl Rule {
         }
         let mut optional =
             |key: &str| Ok::<_, Remark>(node.text_of(key)?.map(|it| template(it, line_of(key))));
-        let (name, help) = (optional("name")?, optional("help")?);
+        let name = optional("name")?;
+        let help = optional("help")?;
         let value = if node.text_of("value")? == Some("") { None } else { optional("value")? };
         let of_labels = labels.values().flat_map(|(name, value)| [name, value]);
         let templates = of_labels.chain(&name).chain(&help).chain(&value);
@@ -258,7 +259,8 @@ impl Subject<'_> {
     /// The help text of a rule that has none.
     pub fn help(&self, has_description: bool) -> String {
         let key = |name: &str| self.keys.iter().find(|(key, _)| *key == name).map_or("null", |(_, it)| it);
-        let (domain, attribute) = (self.domain, self.attribute);
+        let domain = self.domain;
+        let attribute = self.attribute;
         let description = if has_description { format!("{} ", self.description) } else { String::new() };
         format!("{description}{domain}:name={},type={},attribute={attribute}", key("name"), key("type"))
     }
@@ -270,7 +272,8 @@ impl Subject<'_> {
 
 /// `OneMinuteRate` becomes `one_minute_rate`. A run of capitals is one word.
 pub fn snake_case(name: &str) -> String {
-    let (mut snake, mut may_split) = (String::new(), false);
+    let mut snake = String::new();
+    let mut may_split = false;
     for c in name.chars() {
         snake.extend((may_split && c.is_uppercase()).then_some('_'));
         snake.extend(c.to_lowercase());

@@ -60,9 +60,11 @@ impl<'a> Scrape<'a> {
         let mut scrape =
             Self { config, cache, deadline, families: Families::new(config.release), error: None };
         let patterns = |names: &'a [String]| names.iter().map(|name| Pattern::of(name)).collect::<Vec<_>>();
-        let (included, excluded) = (config.included.as_deref().map(patterns), patterns(&config.excluded));
+        let included = config.included.as_deref().map(patterns);
+        let excluded = patterns(&config.excluded);
         for bean in beans {
-            let (domain, keys) = (bean.domain(), bean.keys());
+            let domain = bean.domain();
+            let keys = bean.keys();
             let is_in = |patterns: &Vec<Pattern<'_>>| patterns.iter().any(|it| it.matches(domain, &keys));
             let is_excluded = is_in(&excluded) || (config.excludes_jvm && domain == "java.lang");
             if included.as_ref().is_none_or(is_in) && !is_excluded {
@@ -98,7 +100,9 @@ impl<'a> Scrape<'a> {
         let pairs: Vec<String> = keys.iter().map(|(key, value)| [key, "=", value].concat()).collect();
         let name = format!("{domain}<{}>", pairs.join(", "));
         let mut add = |composite: &str, attribute: &str, description: &str, (value, number): (String, _)| {
-            let (bean, value, labels) = (&*name, &*value, &*labels);
+            let bean = &*name;
+            let value = &*value;
+            let labels = &*labels;
             let subject = Subject { domain, keys, bean, composite, attribute, description, value, labels };
             self.error = self.add(&subject, number).err().or(self.error);
         };
@@ -121,7 +125,9 @@ impl<'a> Scrape<'a> {
 
     /// `number` is `None` for a text.
     fn add(&mut self, subject: &Subject<'_>, number: Option<f64>) -> Result<(), Error> {
-        let (config, rules, deadline) = (self.config, &self.config.rules, self.deadline);
+        let config = self.config;
+        let rules = &self.config.rules;
+        let deadline = self.deadline;
         if Instant::now() > deadline {
             return Err(Error::TimedOut);
         }

@@ -14,7 +14,9 @@ pub enum Template {
 impl Template {
     pub fn parse(text: &str, regex: Option<&Regex>) -> Result<Self, String> {
         let groups_count = regex.map_or(0, Regex::captures_len);
-        let (mut parts, mut literal, mut chars) = (Vec::new(), String::new(), text.chars());
+        let mut parts = Vec::new();
+        let mut literal = String::new();
+        let mut chars = text.chars();
         while let Some(c) = chars.next() {
             match c {
                 '\\' => literal.push(chars.next().ok_or("a replacement ends with a backslash")?),

@@ -391,7 +391,8 @@ fn scrape_stops_at_its_deadline() {
 #[test]
 fn cache_forgets_old_attributes_while_scrapes_time_out() {
     let config = Config::read(&yaml::parse("").unwrap(), NEWEST).unwrap();
-    let (mut cache, beans) = (Cache::default(), beans(3));
+    let mut cache = Cache::default();
+    let beans = beans(3);
     Scrape::run(&config, &mut cache, &beans, Instant::now() + SCRAPE_TIMEOUT);
     let counts = [(); 10].map(|()| {
         Scrape::run(&config, &mut cache, &beans, Instant::now() - Duration::from_millis(1));
@@ -427,7 +428,8 @@ fn small_file_that_would_take_much_memory_is_rejected() {
         F:2: the rule's name, labels, help and value are too long
     "#]]
     .assert_eq(&errors.map(|rules| error(&rules) + "\n").concat());
-    let (rule, mut budget) = (yaml::parse("pattern: a{200}").unwrap(), 400);
+    let rule = yaml::parse("pattern: a{200}").unwrap();
+    let mut budget = 400;
     let mut read = || rule::Rule::read(&rule, NEWEST, &mut budget, &mut Vec::new()).is_ok();
     assert_eq!([read(), read()], [true, false]);
 }

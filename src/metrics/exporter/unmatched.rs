@@ -135,7 +135,8 @@ impl Search {
         if let Some(known) = self.closures.get(&from) {
             return Some(known.clone());
         }
-        let (mut reached, mut pending) = (States::new(), vec![from]);
+        let mut reached = States::new();
+        let mut pending = vec![from];
         while let Some(state) = pending.pop() {
             for byte in (0..128).filter(|it: &u8| it.is_ascii_alphanumeric() || PUNCTUATION.contains(it)) {
                 let next = self.automaton.next_state(&mut self.cache, state, byte).ok()?;

@@ -101,7 +101,8 @@ impl Reader<'_> {
     }
 
     fn entries(&mut self, depth: usize) -> Result<Vec<(String, Node)>, Remark> {
-        let (mut merged, mut own) = (Vec::new(), Vec::new());
+        let mut merged = Vec::new();
+        let mut own = Vec::new();
         while let Some(key) = self.node(depth)? {
             let mut value = self.node(depth)?.ok_or_else(|| key.remark("a key without a value"))?;
             value.line = key.line;

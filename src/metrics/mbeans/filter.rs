@@ -103,7 +103,8 @@ mod tests {
                 .map(|(domain, kind)| filter.allows(domain, &[("type", kind), ("name", "A")]))
         };
         assert_eq!(allowed([None, None]), [false, true, true]);
-        let (own, shared) = (props(1, ""), props(1, r"(?!kafka\.log).*"));
+        let own = props(1, "");
+        let shared = props(1, r"(?!kafka\.log).*");
         assert_eq!(allowed([None, Some(&shared)]), [true, false, true]);
         assert_eq!(allowed([Some(&own), Some(&shared)]), [true; 3]);
         assert_eq!(allowed([Some(&props(0, ".*Log.*")), None]), [false, false, true]);

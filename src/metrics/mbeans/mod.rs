@@ -66,7 +66,8 @@ impl Snapshot {
     pub async fn take(view: &View, history: &History, filter: &Filter) -> Self {
         let mut snapshot = Self { beans: Vec::new(), indexes: HashMap::new() };
         for metric in TABLE.iter() {
-            let (class, description) = (classes::of(metric), classes::description(metric));
+            let class = classes::of(metric);
+            let description = classes::description(metric);
             let is_wanted = |domain: &str, keys: &[(&str, &str)]| filter.allows(domain, keys);
             read(metric, view, history, is_wanted, &mut |domain, keys, attributes| {
                 let attributes = attributes.into_iter().map(|(name, value)| Attribute {

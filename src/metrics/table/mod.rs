@@ -366,7 +366,8 @@ static ROWS: &[Metric] = table! {
     gauge("kafka.log:type=LogCleaner,name=DeadThreadCount", |_, out| one(out, 0_u64));
     /// Percentage of bytes that the most recent compactions kept.
     gauge("kafka.log:type=LogCleaner,name=cleaner-recopy-percent", |v, out| {
-        let (before, after) = (of_shards(v, |s| s.cleaner.last_before), of_shards(v, |s| s.cleaner.last_after));
+        let before = of_shards(v, |s| s.cleaner.last_before);
+        let after = of_shards(v, |s| s.cleaner.last_after);
         one(out, 100 * after / before.max(1));
     });
     /// Highest percentage of the key map that a shard's most recent compaction filled.

@@ -73,7 +73,8 @@ impl Config {
         }
         driver.goals.replace_fenced_after_ms = number(REPLACE_AFTER, -1..=i64::MAX)?;
         driver.goals.replace_offline_after_ms = driver.goals.replace_fenced_after_ms;
-        let (levels_load, window_ms) = (flag(LOAD)?, number(WINDOW, 1000..=86_400_000)?);
+        let levels_load = flag(LOAD)?;
+        let window_ms = number(WINDOW, 1000..=86_400_000)?;
         let margin = number(MARGIN, 1..=1000)?.map(|percent| percent as u16);
         driver.goals.load_margin_percent =
             margin.or(driver.goals.load_margin_percent).filter(|_| levels_load);

@@ -83,7 +83,8 @@ impl Service for Balancer {
 
 impl Balancer {
     pub fn new(config: &StaticConfig) -> Self {
-        let (id, file) = (BrokerId(config.node.id), config::merge([config.originals()]));
+        let id = BrokerId(config.node.id);
+        let file = config::merge([config.originals()]);
         Self { id, file, active: None, failing_since: None }
     }
 
@@ -144,7 +145,8 @@ impl Active {
         self.driver.settings = config.driver.clone();
         let mut client = self.client.take().map_or_else(|| connect(node), Ok)?;
         let mut status = self.driver.step(&mut client, self.started_at.elapsed().as_millis() as u64)?;
-        (self.client, self.last) = (Some(client), Some((Instant::now(), status.state.clone())));
+        self.client = Some(client);
+        self.last = Some((Instant::now(), status.state.clone()));
         if let balance::State::Waiting(what) = &status.state {
             status.problems.insert(0, format!("waiting for {what}"));
         }

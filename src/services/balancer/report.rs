@@ -68,14 +68,16 @@ impl Report {
         let causes = |status: &Status| status.problems.concat().replace(char::is_numeric, "");
         if state != self.state || state == State::Stalled && causes(&status) != causes(&self.status) {
             let log = if state == State::Stalled { log::warn } else { log::info };
-            let (name, why) = (state.name(), status.problems.join("; "));
+            let name = state.name();
+            let why = status.problems.join("; ");
             let mut fields: Vec<log::Field> = vec![("state", &name)];
             if !why.is_empty() {
                 fields.push(("why", &why));
             }
             log("balancer state changed", &fields);
         }
-        (self.state, self.status) = (state, status);
+        self.state = state;
+        self.status = status;
     }
 
     /// The `Balancer` of `tools/console/web/types/node.d.ts`. `shows` is asked about the topic of each move,
@@ -112,7 +114,9 @@ impl Report {
         };
         log_move(kind, planned, cause.as_deref());
         let mut row = move_json(planned);
-        (row["time"], row["kind"], row["cause"]) = (wall_clock().0.into(), kind.into(), cause.into());
+        row["time"] = wall_clock().0.into();
+        row["kind"] = kind.into();
+        row["cause"] = cause.into();
         self.events.push_front(row);
         self.events.truncate(EVENTS_COUNT_MAX);
     }

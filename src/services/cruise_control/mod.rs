@@ -70,7 +70,8 @@ impl Reporter {
         }
         let delay = config.interval.saturating_sub(view.at.elapsed());
         view.partitions = Vec::new();
-        (self.producer, self.baseline) = (Some(producer), Some(view));
+        self.producer = Some(producer);
+        self.baseline = Some(view);
         Ok(delay)
     }
 }
@@ -119,8 +120,11 @@ fn send(
     time_ms: i64,
 ) -> Result<(), Exception> {
     for metric in metrics {
-        let (key, value) = (metric.key(broker), metric.encode(broker, time_ms));
-        let (key, value, timestamp) = (Some(key.as_bytes()), Some(&value[..]), Some(time_ms));
+        let key = metric.key(broker);
+        let value = metric.encode(broker, time_ms);
+        let key = Some(key.as_bytes());
+        let value = Some(&value[..]);
+        let timestamp = Some(time_ms);
         producer.send(&ProducerRecord { topic, timestamp, key, value, ..ProducerRecord::default() }, ())?;
     }
     producer.flush();

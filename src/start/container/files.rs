@@ -49,8 +49,8 @@ pub fn maybe_exec_with_java_options() -> Result<(), String> {
 /// Re-executes this process with the variable `name` set, and without the variable that its value came from.
 pub fn exec_with(name: &str, value: &str, origin: &str) -> Result<(), String> {
     let failed = |error| format!("{origin}: {error}");
-    let (mut command, mut args) =
-        (Command::new(std::env::current_exe().map_err(failed)?), std::env::args_os());
+    let mut command = Command::new(std::env::current_exe().map_err(failed)?);
+    let mut args = std::env::args_os();
     command.arg0(args.next().unwrap_or_default()).args(args);
     Err(failed(command.env(name, value).env_remove(origin).exec()))
 }

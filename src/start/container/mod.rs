@@ -70,7 +70,8 @@ struct Draft {
 
 /// Parses the arguments of `start`, which include `--from-env`.
 pub fn parse(words: &[String]) -> Result<Args, Exit> {
-    let (mut reader, mut args) = (Reader::new(start::HELP, words), Args::default());
+    let mut reader = Reader::new(start::HELP, words);
+    let mut args = Args::default();
     while let Some(word) = reader.next() {
         match word {
             "--help" | "-h" => return Err(Exit::Help(start::HELP.into())),

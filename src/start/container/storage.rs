@@ -75,7 +75,8 @@ impl Format {
 /// Formats the log dirs that are new.
 pub fn maybe_format(draft: &mut Draft, settings: &Settings) -> Result<(), String> {
     check_owner(settings)?;
-    let (node, dirs) = (&settings.config.node, settings.all_dirs());
+    let node = &settings.config.node;
+    let dirs = settings.all_dirs();
     // The node reports a directory that it cannot read, and may be able to run without it.
     let Ok(metas) = dirs.iter().map(|dir| MetaProperties::read(dir)).collect::<Result<Vec<_>, _>>() else {
         return Ok(());
@@ -146,7 +147,8 @@ pub fn check_owner(settings: &Settings) -> Result<(), String> {
             && let Ok(owner) = owner
             && owner != os::user_id()
         {
-            let (dir, user) = (dir.display(), os::user_id());
+            let dir = dir.display();
+            let user = os::user_id();
             return Err(format!(
                 "{dir} was written by user {owner}, and this container runs as user {user}. Run it with --user {owner}, or \
                  change the owner once, as root: chown -R {user} {dir}"

@@ -90,7 +90,8 @@ pub fn key_of(name: &str) -> Option<String> {
 /// The images paste a value into a properties file, so its backslashes are escapes. Unlike there, a line
 /// break stays in the value.
 fn unescape(value: &str) -> Result<String, &'static str> {
-    let (mut line, mut is_escaped) = ("key=".to_owned(), false);
+    let mut line = "key=".to_owned();
+    let mut is_escaped = false;
     for c in value.trim_end_matches(['\r', '\n']).chars().filter(|c| *c != '\r') {
         match c {
             '\n' if !is_escaped => line.push_str("\\n"),

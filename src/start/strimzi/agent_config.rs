@@ -87,7 +87,8 @@ fn load_tls(config: &Props, secret: &str) -> Result<Arc<ListenerTls>, String> {
 
 /// Validates tokens as an OAUTHBEARER listener does. The first token fetches the signing keys.
 fn token_check(config: &Props) -> Result<TokenCheck, String> {
-    let (spec, users) = (validator(config)?, config.get(USERS).cloned().unwrap_or_default());
+    let spec = validator(config)?;
+    let users = config.get(USERS).cloned().unwrap_or_default();
     // The `oauth.*` system properties are meant for the Kafka listeners.
     let registry =
         Registry::new(Environment::default(), |message, reason| log::warn(message, &[("reason", &reason)]));

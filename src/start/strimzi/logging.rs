@@ -41,7 +41,8 @@ impl LogConfig {
         };
         let named = props.iter().filter(|(key, _)| key.starts_with("logger."));
         let named = named.filter_map(|(key, name)| Some((key.strip_suffix(".name")?, name.trim())));
-        let (mut levels, mut mistakes) = (BTreeMap::new(), Vec::new());
+        let mut levels = BTreeMap::new();
+        let mut mistakes = Vec::new();
         for (prefix, name) in named.chain([("rootLogger", ROOT)]) {
             // The short form is `PREFIX = LEVEL, APPENDER...`.
             let short = || props.get(prefix)?.split(',').next();

@@ -41,7 +41,8 @@ pub fn maybe_move(dirs: &[PathBuf], target: &Path) -> io::Result<()> {
             copy(source, target)?;
         }
         if !are_equal(&from, &to)? {
-            let (from, to) = (from.display(), to.display());
+            let from = from.display();
+            let to = to.display();
             return Err(io::Error::other(format!("{from} and {to} differ; move the outdated one away")));
         }
         sync(target)?;
@@ -58,7 +59,8 @@ pub fn scratch(dir: &Path) -> PathBuf {
 }
 
 fn copy(source: &Path, target: &Path) -> io::Result<()> {
-    let (from, staged) = (source.join(FOLDER), scratch(target));
+    let from = source.join(FOLDER);
+    let staged = scratch(target);
     let copy_file = |from: &Path, to: &Path| fs::copy(from, to).and_then(|_| sync(to));
     fs::create_dir(&staged)?;
     for name in list(&from)? {
@@ -95,7 +97,8 @@ fn have_equal_bytes(one: &File, other: &File) -> io::Result<bool> {
         file.take(COMPARED_SIZE_MAX).read_to_end(&mut bytes).map(|_| bytes)
     };
     loop {
-        let (one, other) = (next(one)?, next(other)?);
+        let one = next(one)?;
+        let other = next(other)?;
         if one.is_empty() || one != other {
             return Ok(one == other);
         }

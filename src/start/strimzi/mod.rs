@@ -104,7 +104,8 @@ pub fn run(args: &Args) -> u8 {
 }
 
 fn probe(address: SocketAddr, path: &str) -> io::Result<()> {
-    let (mut stream, mut response) = (TcpStream::connect_timeout(&address, PROBE_TIMEOUT)?, String::new());
+    let mut stream = TcpStream::connect_timeout(&address, PROBE_TIMEOUT)?;
+    let mut response = String::new();
     stream.set_read_timeout(Some(PROBE_TIMEOUT))?;
     stream.write_all(
         format!("GET {path} HTTP/1.0\r\nUser-Agent: {}\r\n\r\n", tls::proxy::USER_AGENT).as_bytes(),

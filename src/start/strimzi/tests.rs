@@ -64,7 +64,8 @@ impl Drop for Fixture {
 #[test]
 fn jmx_exporter_opens_only_metrics_and_no_kafka_key_is_added() {
     let pod = Fixture::new("exporter", &[("KAFKA_JMX_EXPORTER_ENABLED", "true")]);
-    let (settings, file) = (pod.load("").unwrap(), pod.0.properties("server.config").unwrap());
+    let settings = pod.load("").unwrap();
+    let file = pod.0.properties("server.config").unwrap();
     let metrics = settings.metrics.unwrap();
     assert_eq!((&*metrics.address, metrics.has_jolokia), ("0.0.0.0:9404", false));
     assert_eq!(settings.admin.unwrap().address, "localhost:8081");
@@ -102,7 +103,8 @@ fn copy_of_the_config_keeps_references_and_hides_secrets() {
 
 #[test]
 fn a_plugin_stops_the_pod_and_names_its_field() {
-    let (pod, mut wrong) = (Fixture::new("plugins", &[]), Vec::new());
+    let pod = Fixture::new("plugins", &[]);
+    let mut wrong = Vec::new();
     for (key, field) in [
         ("authorizer.class.name", "authorization"),
         ("principal.builder.class", "config"),

@@ -14,8 +14,10 @@ use std::path::{Path, PathBuf};
 use storage::meta_properties::{FILE, MetaProperties};
 
 pub fn prepare(pod: &Pod, settings: &Settings) -> Result<(), String> {
-    let (node, cluster_id) = (&settings.config.node, pod.value("cluster.id")?);
-    let (mut formatted, mut new) = (Vec::new(), Vec::new());
+    let node = &settings.config.node;
+    let cluster_id = pod.value("cluster.id")?;
+    let mut formatted = Vec::new();
+    let mut new = Vec::new();
     for dir in settings.all_dirs() {
         match MetaProperties::read(&dir) {
             Ok(Some(meta)) => {

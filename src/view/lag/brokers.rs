@@ -73,7 +73,8 @@ struct Exchange {
 impl Brokers {
     pub fn query(&mut self, cluster: &InterBroker, queries: BTreeMap<BrokerId, Queries>) -> Vec<Results> {
         let security = &cluster.security;
-        let (mut open, mut exchanges) = (std::mem::take(&mut self.connections), Vec::new());
+        let mut open = std::mem::take(&mut self.connections);
+        let mut exchanges = Vec::new();
         for (broker, queries) in queries {
             let Some(address) = cluster.address(broker) else { continue };
             let connection = open.remove(&address);

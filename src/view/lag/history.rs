@@ -50,8 +50,9 @@ impl Recorder {
         }
         self.started.call_once(|| {
             let mut measurer = Measurer::new(observer.clone(), node_id);
-            let (history, interval, lifecycle) =
-                (Arc::clone(&self.history), self.interval, lifecycle.clone());
+            let history = Arc::clone(&self.history);
+            let interval = self.interval;
+            let lifecycle = lifecycle.clone();
             let record = move || {
                 shards::run_in_background();
                 while lifecycle.state() != State::Stopping {

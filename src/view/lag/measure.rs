@@ -202,7 +202,8 @@ mod tests {
 
     #[test]
     fn a_group_with_members_displaces_an_abandoned_one_at_the_limits_of_a_measurement() {
-        let (mut replay, topic) = (Replay::new(Image::empty()), Uuid([7; 16]));
+        let mut replay = Replay::new(Image::empty());
+        let topic = Uuid([7; 16]);
         let partition = Arc::new(Partition {
             replicas: vec![BrokerId(1)],
             directories: vec![Uuid::ZERO],

@@ -69,7 +69,8 @@ impl Monitor {
     pub async fn read(&self) -> Arc<Lags> {
         if self.series_max > 0 && self.younger_than(INTERVAL_MIN).is_none() {
             if let Ok(mut measurer) = Arc::clone(&self.measurer).try_lock_owned() {
-                let (latest, series_max) = (Rc::clone(&self.latest), self.series_max);
+                let latest = Rc::clone(&self.latest);
+                let series_max = self.series_max;
                 let work = move || (measurer.measure().map(|lags| lags.limited(series_max)), measurer);
                 spawn_local(async move {
                     if let Ok((Some(lags), _locked)) = spawn_blocking(work).await {

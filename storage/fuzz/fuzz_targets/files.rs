@@ -14,11 +14,13 @@ use storage::{checkpoint, snapshot, txn_index};
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((&[choice, a, b], bytes)) = bytes.split_first_chunk() else { return };
-    let (a, b) = (i64::from(a as i8), i64::from(b));
+    let a = i64::from(a as i8);
+    let b = i64::from(b);
     match choice % 9 {
         0 => producers(bytes),
         1 => {
-            let (base, end) = (Offset(a), Offset(b << (b & 63)));
+            let base = Offset(a);
+            let end = Offset(b << (b & 63));
             if let Some(aborted) = txn_index::decode(bytes, base, end) {
                 let again: Vec<u8> = aborted.iter().flat_map(|txn| txn.encode()).collect();
                 assert_eq!(again, bytes);

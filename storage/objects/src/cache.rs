@@ -306,8 +306,8 @@ impl Cache {
     {
         let mut retries = None;
         while let Some(mut grant) = self.admit(key, request).await {
-            let (began, retries) =
-                (Instant::now(), retries.get_or_insert_with(|| Retries::new(self.timeouts)));
+            let began = Instant::now();
+            let retries = retries.get_or_insert_with(|| Retries::new(self.timeouts));
             self.change(|state| state.reserved_bytes += bytes);
             let outcome = self.admission.run(&mut grant, Box::pin(attempt())).await;
             self.change(|state| state.reserved_bytes -= bytes);
@@ -406,7 +406,8 @@ impl State {
         let order = &mut self.orders[stored.class(key) as usize];
         order.remove(&stored.rank);
         self.uses_count += 1;
-        (stored.rank, stored.used_at) = (self.uses_count, Instant::now());
+        stored.rank = self.uses_count;
+        stored.used_at = Instant::now();
         order.insert(stored.rank, key);
         Some(Arc::clone(&stored.value))
     }
@@ -414,7 +415,9 @@ impl State {
     /// Returns the entry's `loaded_at`.
     fn insert(&mut self, key: Key, value: Value, bytes: usize, lease: Option<Lease>) -> Instant {
         self.uses_count += 1;
-        let (rank, now, bytes) = (self.uses_count, Instant::now(), bytes + ENTRY_BYTES);
+        let rank = self.uses_count;
+        let now = Instant::now();
+        let bytes = bytes + ENTRY_BYTES;
         self.link(key, Stored { value, bytes, rank, lease, loaded_at: now, used_at: now });
         now
     }

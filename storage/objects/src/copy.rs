@@ -156,14 +156,16 @@ impl Copier {
         if aiven.compression != Compression::UnlessCompressed {
             return Ok(aiven.compression == Compression::Always);
         }
-        let (disk, log) = (Arc::clone(&self.disk), copy.log.clone());
+        let disk = Arc::clone(&self.disk);
+        let log = copy.log.clone();
         let len = HEADER_BYTES.min(copy.segment.size_bytes as usize);
         let head = blocking(move || read(&*disk, &log, 0, len)).await?;
         Ok(Header::parse(&head).is_ok_and(|header| header.attributes & CODEC_MASK == 0))
     }
 
     async fn read_indexes(&self, copy: &SegmentCopy) -> Outcome<[Bytes; 5]> {
-        let (disk, copy) = (Arc::clone(&self.disk), copy.clone());
+        let disk = Arc::clone(&self.disk);
+        let copy = copy.clone();
         blocking(move || {
             let bytes = |source: IndexSource| match source {
                 IndexSource::Bytes(bytes) => Ok(bytes),
@@ -175,7 +177,8 @@ impl Copier {
                     read(&*disk, &file, 0, len.min(INDEX_BYTES_MAX) as usize).map(Buffer::freeze)
                 }
             };
-            let (offsets, times) = (bytes(copy.offset_index)?, bytes(copy.time_index)?);
+            let offsets = bytes(copy.offset_index)?;
+            let times = bytes(copy.time_index)?;
             let indexes =
                 [offsets, times, bytes(copy.producer_snapshot)?, copy.leader_epochs, copy.txn_index];
             // Fail the copy if an index exceeds the size limit for reads, since it could never be read back.
@@ -197,7 +200,8 @@ impl Copier {
     ) -> Outcome<Vec<u64>> {
         let key = self.loader.layout.key(&copy.segment, names::LOG)?;
         let chunk_size = if transform.is_identity() { PIECE_BYTES } else { chunk_size };
-        let (rest, ends) = (Bytes::new(), Vec::new());
+        let rest = Bytes::new();
+        let ends = Vec::new();
         let mut log = LogParts { copier: self, copy, cancel, transform, chunk_size, position: 0, rest, ends };
         let first = log.next().await?;
         if log.is_done() {
@@ -227,12 +231,17 @@ impl Copier {
         // A folder gets only two parts in flight: more would not speed up a disk, which may also hold the
         // broker's logs.
         let in_flight_max = if backend.is_folder() { 2 } else { PARTS_IN_FLIGHT_MAX };
-        let (mut tasks, mut tags, mut failure) = (JoinSet::new(), Vec::new(), None);
+        let mut tasks = JoinSet::new();
+        let mut tags = Vec::new();
+        let mut failure = None;
         let mut next = Some(first);
         while next.is_some() || !tasks.is_empty() {
             if let Some(part) = next.take() {
-                let (loader, key, upload) = (Arc::clone(&self.loader), key.clone(), upload.to_owned());
-                let (number, position) = (tags.len(), (tags.len() * self.part_size) as u64);
+                let loader = Arc::clone(&self.loader);
+                let key = key.clone();
+                let upload = upload.to_owned();
+                let number = tags.len();
+                let position = (tags.len() * self.part_size) as u64;
                 tags.push(String::new());
                 tasks.spawn(async move {
                     let tag = loader.backend.put_part(&key, &upload, number, position, &part.pieces).await;
@@ -293,7 +302,8 @@ impl LogParts<'_> {
         let left = (self.copy.segment.size_bytes - self.position) as usize + self.rest.len();
         let scratch = if self.transform.is_identity() { 0 } else { 2 * self.piece_len() as usize };
         let memory = self.copier.reserve(left.min(part_size) + scratch, self.cancel).await?;
-        let (mut pieces, mut len) = (Vec::new(), 0);
+        let mut pieces = Vec::new();
+        let mut len = 0;
         while len < part_size && !self.is_done() {
             if self.rest.is_empty() {
                 self.rest = self.next_piece().await?;
@@ -313,8 +323,9 @@ impl LogParts<'_> {
 
     async fn next_piece(&mut self) -> Outcome<Bytes> {
         let Copier { quota, upload_quota, turn, metrics, disk, charge_read, .. } = self.copier;
-        let (position, len, chunk_size) =
-            (self.position, self.piece_len() as usize, self.chunk_size as usize);
+        let position = self.position;
+        let len = self.piece_len() as usize;
+        let chunk_size = self.chunk_size as usize;
         let throttle = async {
             let queued_at = Instant::now();
             let _turn = turn.lock().await;
@@ -331,7 +342,9 @@ impl LogParts<'_> {
         if !delay.is_zero() {
             self.cancel.or(tokio::time::sleep(delay)).await?;
         }
-        let (disk, log, transform) = (Arc::clone(disk), self.copy.log.clone(), Arc::clone(&self.transform));
+        let disk = Arc::clone(disk);
+        let log = self.copy.log.clone();
+        let transform = Arc::clone(&self.transform);
         let (piece, ends) = blocking(move || {
             let plain = read(&*disk, &log, position.into(), len)?;
             if transform.is_identity() {
@@ -339,7 +352,8 @@ impl LogParts<'_> {
             }
             let mut out =
                 Buffer::new(plain.chunks(chunk_size).map(|it| Transform::stored_len_max(it.len())).sum());
-            let (mut ends, mut end) = (Vec::new(), 0);
+            let mut ends = Vec::new();
+            let mut end = 0;
             for chunk in plain.chunks(chunk_size) {
                 end += transform.encode(chunk, &mut out[end..])?;
                 ends.push(end as u64);
@@ -372,7 +386,8 @@ fn index_files_len(copy: &SegmentCopy) -> usize {
 fn read(disk: &dyn Disk, file: &FileRef, position: u64, len: usize) -> Outcome<Buffer> {
     let mut buffer = Buffer::new(len);
     for slice in slices(len) {
-        let (at, buffer) = (position + slice.start as u64, &mut buffer[slice]);
+        let at = position + slice.start as u64;
+        let buffer = &mut buffer[slice];
         let read = file.get(disk).and_then(|open| read_full(open, buffer, at));
         if read.map_err(|error| unreadable(file, error))? < buffer.len() {
             return Err(unreadable(file, "the file is shorter than the segment"));

@@ -165,7 +165,8 @@ fn aiven_key(segment: &StoredSegment) -> String {
 
 /// The prefix and the key that the custom metadata names.
 fn custom_key(custom_metadata: &[u8]) -> Outcome<(Option<String>, Option<String>)> {
-    let (mut prefix, mut key) = (None, None);
+    let mut prefix = None;
+    let mut key = None;
     if !custom_metadata.is_empty() {
         let read = Reader::new(custom_metadata).tags(|reader, tag| {
             let field = match tag {

@@ -114,7 +114,8 @@ impl Loader {
         part: Part,
         range: Range<u32>,
     ) -> Entry<Bytes> {
-        let (bytes, format) = (format.range_load_bytes(&range), Arc::clone(format));
+        let bytes = format.range_load_bytes(&range);
+        let format = Arc::clone(format);
         self.cached(segment, part, bytes, move |loader, segment| {
             loader.load_range(segment, Arc::clone(&format), range.clone())
         })
@@ -165,7 +166,8 @@ impl Loader {
         F: Future<Output = Outcome<(T, usize)>> + Send + 'static,
     {
         self.cache.get((segment.into(), part), bytes, || {
-            let (loader, segment) = (Arc::clone(self), segment.clone());
+            let loader = Arc::clone(self);
+            let segment = segment.clone();
             move || attempt(Arc::clone(&loader), segment.clone())
         })
     }
@@ -193,7 +195,8 @@ impl Loader {
         wanted: Range<u32>,
     ) -> Outcome<(Bytes, usize)> {
         let key = self.layout.key(&segment, names::LOG)?;
-        let (start, len) = (wanted.start, wanted.end - wanted.start);
+        let start = wanted.start;
+        let len = wanted.end - wanted.start;
         if format.transform.is_identity() {
             let range = u64::from(start)..u64::from(start + len);
             return Ok((self.backend.get(&key, Extent::Range(range)).await?.freeze(), len as usize));
@@ -203,7 +206,9 @@ impl Loader {
         let mut stored = self.backend.get(&key, Extent::Range(range)).await?;
         let shared = Arc::clone(&format);
         let (bytes, failure) = blocking(move || {
-            let (format, mut out, mut failure) = (shared, Buffer::new(len as usize), None);
+            let format = shared;
+            let mut out = Buffer::new(len as usize);
+            let mut failure = None;
             let at = |chunk| (format.manifest.stored_position(chunk) - origin) as usize;
             for (chunk, out) in
                 format.chunks(&wanted).zip(out.chunks_mut(format.manifest.chunk_size as usize))

@@ -91,8 +91,8 @@ impl Manifest {
         let size_max = Transform::stored_len_max(chunk_size.min(file_size) as usize) as u32;
         let stored = match chunks["type"].as_str() {
             Some("fixed") => {
-                let (size, last_size) =
-                    (int(chunks, "transformedChunkSize")?, int(chunks, "finalTransformedChunkSize")?);
+                let size = int(chunks, "transformedChunkSize")?;
+                let last_size = int(chunks, "finalTransformedChunkSize")?;
                 ((count <= 1 || size <= size_max) && last_size <= size_max)
                     .then_some(StoredSizes::Fixed { size, last_size })
             }
@@ -195,7 +195,8 @@ fn decode_sizes(text: &str, count: u32, size_max: u32) -> Option<Vec<u64>> {
     }
     let (base, width) =
         if count > 1 { (number(4)?, number(1).filter(|it| (1..=4).contains(it))?) } else { (0, 0) };
-    let (mut ends, mut end) = (Vec::with_capacity(count as usize), 0);
+    let mut ends = Vec::with_capacity(count as usize);
+    let mut end = 0;
     for left in (0..count).rev() {
         let size = if left == 0 { number(4)? } else { base + number(width as usize)? };
         end += Some(size).filter(|size| *size <= u64::from(size_max))?;

@@ -70,7 +70,8 @@ impl<'a> Options<'a> {
 
     pub fn number(&self, key: &str, range: RangeInclusive<i64>) -> Result<Option<i64>, String> {
         let Some(text) = self.text(key) else { return Ok(None) };
-        let (min, max) = (range.start(), range.end());
+        let min = range.start();
+        let max = range.end();
         match text.parse() {
             Ok(number) if range.contains(&number) => Ok(Some(number)),
             _ => Err(self.error(key, format_args!("must be a number from {min} to {max}"))),

@@ -149,13 +149,16 @@ impl<'a> SegmentLog<'a> {
         }
         let len = bytes_max.min(READ_BYTES_MAX).min(self.segment.size_bytes - start.position).max(first.size);
         let mut bytes = self.bytes(start.position, first.size, len).await?;
-        let (mut len, mut floor, mut ends_with_gap) = (0, start.floor, false);
+        let mut len = 0;
+        let mut floor = start.floor;
+        let mut ends_with_gap = false;
         while let Ok(place) = BatchBounds::parse(&bytes[len..])
             && place.size as usize <= bytes.len() - len
             && place.last < end
         {
             ends_with_gap = place.base > floor;
-            (len, floor) = (len + place.size as usize, place.last.plus(1));
+            len = len + place.size as usize;
+            floor = place.last.plus(1);
         }
         let mut checker = self.checker(start);
         let mut checked = slices(len).try_for_each(|slice| checker.take(&bytes[slice]));
@@ -163,7 +166,8 @@ impl<'a> SegmentLog<'a> {
             checked = checker.confirm(&self.head(start.position + len as u32).await?);
         }
         if let Err(unsound) = checked {
-            (len, floor) = ((unsound.position - u64::from(start.position)) as usize, unsound.from);
+            len = (unsound.position - u64::from(start.position)) as usize;
+            floor = unsound.from;
         }
         if len == 0 {
             return Err(corrupt_batch(start.position));
@@ -197,7 +201,8 @@ impl<'a> SegmentLog<'a> {
             if batches.bytes.is_empty() {
                 return Ok(None);
             }
-            (mark, offset) = (batches.end, batches.next);
+            mark = batches.end;
+            offset = batches.next;
             if let Some(found) = blocking(move || Ok(search_batches(&batches.bytes, timestamp, from))).await?
             {
                 return Ok(Some(found));
@@ -254,7 +259,8 @@ impl<'a> SegmentLog<'a> {
     /// Checks one batch's CRC without holding the whole batch in memory.
     async fn verify(&mut self, at: Mark, header: &Header) -> Outcome<()> {
         let mut checker = self.checker(at);
-        let (mut position, end) = (at.position, at.position + header.size);
+        let mut position = at.position;
+        let end = at.position + header.size;
         while position < end {
             let piece = self.piece(position, end, end).await?;
             checker.take(&piece).map_err(|_| corrupt_batch(at.position))?;
@@ -284,7 +290,8 @@ impl<'a> SegmentLog<'a> {
     /// Reads at least `len_min` bytes at `position`, and continues up to `len_max` while the blocks are
     /// cached. The range must be within the segment.
     async fn bytes(&mut self, position: u32, len_min: u32, len_max: u32) -> Outcome<Bytes> {
-        let (mut pieces, mut len) = (Vec::new(), 0);
+        let mut pieces = Vec::new();
+        let mut len = 0;
         while len < len_max {
             if len >= len_min && !self.is_cached(position + len) {
                 self.has_waited = true;
@@ -337,7 +344,9 @@ impl<'a> SegmentLog<'a> {
         if self.is_search || self.is_cached(position) {
             return None;
         }
-        let (cache, key, block_size) = (&self.loader.cache, self.segment.into(), self.format.block_size);
+        let cache = &self.loader.cache;
+        let key = self.segment.into();
+        let block_size = self.format.block_size;
         let recent = cache.find::<Vec<Range<u32>>>((key, Part::Spans)).unwrap_or_default();
         let is_usable = |span: &&Range<u32>| {
             span.start <= self.first_position
@@ -364,7 +373,8 @@ impl<'a> SegmentLog<'a> {
 }
 
 fn joined(pieces: &[Bytes]) -> Bytes {
-    let (mut buffer, mut filled) = (Buffer::new(pieces.iter().map(Bytes::len).sum()), 0);
+    let mut buffer = Buffer::new(pieces.iter().map(Bytes::len).sum());
+    let mut filled = 0;
     for piece in pieces {
         for slice in slices(piece.len()) {
             buffer[filled..][slice.clone()].copy_from_slice(&piece[slice]);
@@ -385,7 +395,8 @@ fn entry_below<E: Entry>(index: &[u8], base: Offset, key: E::Key) -> Option<E> {
 }
 
 fn count_below<E: Entry>(index: &[u8], base: Offset, key: E::Key) -> usize {
-    let (mut low, mut high) = (0, index.len() / E::BYTES);
+    let mut low = 0;
+    let mut high = index.len() / E::BYTES;
     while low < high {
         let middle = low.midpoint(high);
         let entry = E::decode(&index[middle * E::BYTES..], base);

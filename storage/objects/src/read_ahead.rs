@@ -60,7 +60,8 @@ impl Readers {
     /// Also returns whether the read had to wait for the store.
     pub async fn read(&self, loader: &Arc<Loader>, read: &SegmentRead) -> Outcome<(Batches, bool)> {
         let SegmentRead { segment, offset, .. } = read;
-        let (key, mut log) = (SegmentKey::from(segment), SegmentLog::open(loader, segment).await?);
+        let key = SegmentKey::from(segment);
+        let mut log = SegmentLog::open(loader, segment).await?;
         let (last, readers_count) = self.find(read);
         let mark = match &last {
             Some(last) if last.segment == key && last.next == *offset => last.end,
@@ -202,7 +203,8 @@ fn load_ahead(
         match loader.format(segment) {
             Entry::Ready(format) => load_blocks(loader, segment, &format, 0, left),
             entry @ Entry::Started(_) => {
-                let (loader, segment) = (Arc::clone(loader), segment.clone());
+                let loader = Arc::clone(loader);
+                let segment = segment.clone();
                 tokio::spawn(async move {
                     if let Ok(format) = entry.value().await {
                         load_blocks(&loader, &segment, &format, 0, left);

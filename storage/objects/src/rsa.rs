@@ -131,7 +131,8 @@ impl Key {
         // SAFETY: the context is valid until it is freed, once. At most `len` bytes are written to `output`,
         // and `len` is set to their number.
         let is_done = unsafe {
-            let (to, from) = (output.as_mut_ptr(), input.as_ptr());
+            let to = output.as_mut_ptr();
+            let from = input.as_ptr();
             let began = match direction {
                 Direction::Encrypt => lc::EVP_PKEY_encrypt_init(context),
                 Direction::Decrypt => lc::EVP_PKEY_decrypt_init(context),

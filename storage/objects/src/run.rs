@@ -42,13 +42,15 @@ pub async fn read(loader: &Arc<Loader>, read: &SegmentRead, start: Mark) -> Outc
         run => run?,
     };
     loader.cache.remove((segment.into(), Part::Run(start.position)));
-    let (mut len, mut next) = (0, start.floor);
+    let mut len = 0;
+    let mut next = start.floor;
     while let Ok(batch) = BatchBounds::parse(&run.bytes[len as usize..])
         && batch.base == next
         && batch.last < read.end
         && batch.size <= run.checked_len.min(*bytes_max) - len
     {
-        (len, next) = (len + batch.size, batch.last.plus(1));
+        len = len + batch.size;
+        next = batch.last.plus(1);
     }
     // A response keeps the whole buffer in memory, but counts only its own bytes.
     if len as usize <= run.bytes.len() / 2 {
@@ -59,7 +61,8 @@ pub async fn read(loader: &Arc<Loader>, read: &SegmentRead, start: Mark) -> Outc
 }
 
 fn load(loader: &Arc<Loader>, segment: &StoredSegment, start: Mark, bytes_max: u32) -> Entry<Run> {
-    let (position, len) = (u64::from(start.position), bytes_max.min(segment.size_bytes - start.position));
+    let position = u64::from(start.position);
+    let len = bytes_max.min(segment.size_bytes - start.position);
     loader.cached(segment, Part::Run(start.position), len as usize, move |loader, segment| async move {
         let key = loader.layout.key(&segment, names::LOG)?;
         let checker = Checker::new(position, start.floor, segment.last.plus(1));

@@ -264,7 +264,8 @@ impl Shared {
             let one_more = |count| (count < PENDING_WRITES_MAX).then_some(count + 1);
             return pending_writes.try_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_ok();
         }
-        let (id, mut reads) = (describe(request).1.id, lock(&self.reads));
+        let id = describe(request).1.id;
+        let mut reads = lock(&self.reads);
         let is_busy = reads.get(&id).is_some_and(|count| *count >= SEGMENT_READS_COUNT);
         let count_max = if is_busy { SHARED_READS_MAX } else { PENDING_READS_MAX };
         if pending_reads.load(Ordering::Relaxed) >= count_max {
@@ -281,7 +282,8 @@ impl Shared {
             pending_writes.fetch_sub(1, Ordering::Relaxed);
             return;
         }
-        let (id, mut reads) = (describe(request).1.id, lock(&self.reads));
+        let id = describe(request).1.id;
+        let mut reads = lock(&self.reads);
         if let Some(count @ 2..) = reads.remove(&id) {
             reads.insert(id, count - 1);
         }
@@ -289,7 +291,8 @@ impl Shared {
     }
 
     async fn perform(&self, request: &StoreRequest, cancel: Option<Cancel>) -> Outcome<StoreResponse> {
-        let (segment, metrics) = (describe(request).1, &self.monitor.metrics);
+        let segment = describe(request).1;
+        let metrics = &self.monitor.metrics;
         match request {
             StoreRequest::Copy(copy) => {
                 let cancel = cancel.expect("a copy is registered when it is submitted");

@@ -76,7 +76,8 @@ impl Transform {
 impl Cipher {
     /// A fresh key, and its entry for the manifest.
     pub fn generate(keys: &KeyRing) -> Outcome<(Self, Encryption)> {
-        let (key, aad) = (random::<32>()?, random::<32>()?.to_vec());
+        let key = random::<32>()?;
+        let aad = random::<32>()?.to_vec();
         let data_key =
             keys.wrap(&key).ok_or_else(|| Failure::unavailable("the data key cannot be wrapped"))?;
         Ok((Self::new(&key, aad.clone())?, Encryption { data_key, aad }))
@@ -103,7 +104,8 @@ impl Cipher {
     fn seal(&self, chunk: &mut [u8]) -> Outcome<()> {
         let nonce = random::<NONCE_LEN>()?;
         let tag_at = chunk.len() - TAG_LEN;
-        let (unique, aad) = (Nonce::assume_unique_for_key(nonce), Aad::from(&self.aad));
+        let unique = Nonce::assume_unique_for_key(nonce);
+        let aad = Aad::from(&self.aad);
         let tag = self.key.seal_in_place_separate_tag(unique, aad, &mut chunk[NONCE_LEN..tag_at]);
         let tag = tag.map_err(|_| Failure::unavailable("a chunk cannot be encrypted"))?;
         chunk[..NONCE_LEN].copy_from_slice(&nonce);

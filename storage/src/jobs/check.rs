@@ -42,7 +42,8 @@ pub(super) fn segment(
     config: &LogConfig,
 ) -> io::Result<Option<Opened>> {
     let Some(log_entry) = files.entry(base, names::LOG) else { return Ok(None) };
-    let (size, modified) = (log_entry.len, log_entry.modified);
+    let size = log_entry.len;
+    let modified = log_entry.modified;
     let Ok(tip_size) = u32::try_from(size) else { return Ok(None) };
     let limit = next_base.unwrap_or(end_max(base));
     let index = read_index::<OffsetEntry>(disk, files, base, names::INDEX)?;

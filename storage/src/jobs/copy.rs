@@ -98,7 +98,8 @@ pub fn prepare(disk: &dyn Disk, closed: ClosedSegment, segment: StoredSegment) -
 
 fn snapshot_at_end(disk: &dyn Disk, closed: &ClosedSegment) -> io::Result<Vec<u8>> {
     let mut files = Files::list(disk, &closed.dir)?;
-    let (mut producers, mut from) = (Producers::new(Offset::ZERO, closed.producers_max), Offset::ZERO);
+    let mut producers = Producers::new(Offset::ZERO, closed.producers_max);
+    let mut from = Offset::ZERO;
     for at in Vec::from_iter(files.snapshots.range(..=closed.end).rev().copied()) {
         let bytes = match files.snapshot(disk, at) {
             Err(error) if error.kind() == ErrorKind::InvalidData => continue,
@@ -108,7 +109,8 @@ fn snapshot_at_end(disk: &dyn Disk, closed: &ClosedSegment) -> io::Result<Vec<u8
         if at == closed.end {
             return Ok(bytes.to_vec());
         }
-        (producers, from) = (loaded, at);
+        producers = loaded;
+        from = at;
         break;
     }
     let first = files.bases.partition_point(|base| *base <= from).saturating_sub(1);

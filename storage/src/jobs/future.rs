@@ -177,7 +177,8 @@ impl FutureReplica {
     pub fn step(&mut self, disk: &dyn Disk, from: &Path, parts: &[Part]) -> Result<(), CopyError> {
         self.is_stuck = false;
         self.drop_old(disk, parts)?;
-        let (missing, before) = (self.missing(parts), self.moved);
+        let missing = self.missing(parts);
+        let before = self.moved;
         // New appends are copied without another sync, so that the copy catches up.
         let is_last = missing <= LAST_BYTES;
         if self.unsynced > UNSYNCED_BYTES_MAX || (is_last && self.has_much_unsynced()) {
@@ -228,7 +229,8 @@ impl FutureReplica {
             }
             // The active segment's copy is not marked as complete, because that segment gets more appends if
             // the move is abandoned.
-            (copied.is_whole, copied.is_durable) = (part.is_finished, part.is_finished);
+            copied.is_whole = part.is_finished;
+            copied.is_durable = part.is_finished;
         }
         self.copy_snapshots(disk, from)?;
         for name in std::mem::take(&mut self.unsynced_snapshots) {
@@ -335,7 +337,8 @@ impl FutureReplica {
             });
             Ok(snapshots.map(|entry| (entry.name, entry.len)).collect())
         };
-        let (wanted, have) = (snapshots(from).map_err(of_source)?, snapshots(&self.dir)?);
+        let wanted = snapshots(from).map_err(of_source)?;
+        let have = snapshots(&self.dir)?;
         self.unsynced_snapshots.retain(|name| wanted.contains_key(name));
         for name in have.keys().filter(|name| !wanted.contains_key(*name)) {
             ignore_missing(disk.remove_file(&self.dir.join(name)))?;

@@ -40,7 +40,8 @@ pub fn recover(disk: &dyn Disk, dir: &Path, found: &mut LogDir) -> io::Result<()
     let copy: Map<_, _> = copy.iter().map(|row| ((&*row.topic, row.partition), row.offset)).collect();
     let mut rows = Vec::new();
     for log in &found.partitions {
-        let (topic, partition) = (&*log.name.topic, log.name.partition);
+        let topic = &*log.name.topic;
+        let partition = log.name.partition;
         if log.name.kind != DirKind::Current || topic == names::METADATA_TOPIC {
             continue;
         }
@@ -67,7 +68,8 @@ pub fn by_epochs(disk: &dyn Disk, dir: &Path) -> io::Result<Option<Offset>> {
     let bases = disk.list(dir)?.into_iter().filter_map(|entry| names::offset_of(&entry.name, names::LOG));
     let Some(base) = bases.filter(|base| *base < first.start).max() else { return Ok(None) };
     let file = disk.open(&names::segment_path(dir, base, names::LOG), OpenMode::Read)?;
-    let (mut bytes, mut position) = ([0; HEADER_BYTES], 0);
+    let mut bytes = [0; HEADER_BYTES];
+    let mut position = 0;
     loop {
         let read = read_full(&*file, &mut bytes, position)?;
         match Header::parse(&bytes[..read]) {

@@ -22,7 +22,8 @@ impl MetaProperties {
 
     /// Writes the file atomically and syncs it.
     pub fn write(&self, dir: &Path, now_ms: i64) -> std::io::Result<()> {
-        let (file, temporary) = (dir.join(FILE), dir.join("meta.properties.tmp"));
+        let file = dir.join(FILE);
+        let temporary = dir.join("meta.properties.tmp");
         let mut out = std::fs::File::create(&temporary)?;
         out.write_all(&self.encode(Timestamp(now_ms)))?;
         out.sync_all()?;

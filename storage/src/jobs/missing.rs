@@ -76,8 +76,8 @@ pub fn check(
         dir::write_partition_metadata(disk, &check.dir, topic_id)?;
     }
     for segment in check.segments.iter().filter(|segment| !segment.file.is_gone()) {
-        let (len, size) =
-            (len_of(&names::segment_file(segment.id.base, names::LOG)), u64::from(segment.size));
+        let len = len_of(&names::segment_file(segment.id.base, names::LOG));
+        let size = u64::from(segment.size);
         if size == 0 {
             if len.is_none() && !segment.is_finished {
                 disk.open(segment.file.path(), OpenMode::Create)?;
@@ -133,7 +133,8 @@ fn restore(disk: &dyn Disk, segment: &ExpectedSegment, open: &dyn File) -> io::R
     if !segment.is_finished || disk.space(dir).is_ok_and(|space| space.free_bytes < 2 * size) {
         return Ok(Finding::Unlinked);
     }
-    let (path, partial) = (segment.file.path(), with_suffix(segment.file.path(), PARTIAL));
+    let path = segment.file.path();
+    let partial = with_suffix(segment.file.path(), PARTIAL);
     let copied = disk.open(&partial, OpenMode::Truncate).and_then(|copy| {
         let mut buffer = vec![0; size.min(COPY_BYTES) as usize];
         for at in (0..size).step_by(COPY_BYTES as usize) {
@@ -158,18 +159,23 @@ fn restore(disk: &dyn Disk, segment: &ExpectedSegment, open: &dyn File) -> io::R
 
 /// Finds and marks the place where the chain of batch headers breaks, in a file of `len` bytes.
 fn first_hole(disk: &dyn Disk, dir: &Path, segment: &ExpectedSegment, len: u32) -> io::Result<Option<Hole>> {
-    let (mut from, mut position) = (segment.id.base, 0);
+    let mut from = segment.id.base;
+    let mut position = 0;
     if len > 0 {
         let Some(file) = missing_as_none(segment.file.get(disk))? else { return Ok(None) };
-        let (mut walk, mut size) = (Walk::new(file, 0, len.into()), 0);
+        let mut walk = Walk::new(file, 0, len.into());
+        let mut size = 0;
         while let Step::Batch { header, .. } = walk.next_header_after(size)? {
-            (from, size) = (from.max(header.last.plus(1)), header.size);
+            from = from.max(header.last.plus(1));
+            size = header.size;
         }
         position = walk.position() as u32;
     }
-    let (file, end) = (segment.file.clone(), segment.end);
+    let file = segment.file.clone();
+    let end = segment.end;
     let hole = if position < len {
-        let (segment, start) = (segment.id, (0, segment.id.base));
+        let start = (0, segment.id.base);
+        let segment = segment.id;
         scan_corruption(disk, &CorruptionScan { segment, file, start, position, from, upto: len, end })?
     } else {
         let gap = Hole { from, end, segment: segment.id.base, position, position_end: position };

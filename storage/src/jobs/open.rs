@@ -786,7 +786,8 @@ fn restore_first_epochs(
 fn walk_epochs(disk: &dyn Disk, segments: &Segments, dir: &Path, end: Offset) -> io::Result<Epochs> {
     let mut epochs = Epochs::default();
     for Opened { segment, end, .. } in segments.loaded.iter().take_while(|it| it.segment.base < end) {
-        let (offsets, size) = (segment.base..*end, segment.tip.size);
+        let offsets = segment.base..*end;
+        let size = segment.tip.size;
         walk_headers(disk, dir, offsets, size, &segments.holes, Crc::Never, |_, header, _| {
             if header.magic == 2 && epochs.latest().is_none_or(|latest| latest.epoch < header.epoch) {
                 epochs.assign(header.epoch, header.base);

@@ -280,11 +280,13 @@ pub fn run_lookup(disk: &dyn Disk, lookup: &mut Lookup) -> io::Result<Outcome> {
 pub fn scan_corruption(disk: &dyn Disk, work: &CorruptionScan) -> io::Result<Option<Hole>> {
     let file = work.file.get(disk)?;
     empty_as_missing(file)?;
-    let (mut position, upto) = (u64::from(work.position), u64::from(work.upto));
+    let mut position = u64::from(work.position);
+    let upto = u64::from(work.upto);
     let mut walk = Walk::new(file, work.start.0.into(), upto);
     let mut expected = work.start.1;
     // The position and the expected offset of the last batch scanned.
-    let (mut last_at, mut last_from) = (walk.position(), expected);
+    let mut last_at = walk.position();
+    let mut last_from = expected;
     let mut last_magic = 0;
     while walk.position() < position
         && let Step::Batch { position: at, header, .. } = walk.next_header()?
@@ -296,7 +298,9 @@ pub fn scan_corruption(disk: &dyn Disk, work: &CorruptionScan) -> io::Result<Opt
         // A corrupt length makes the scan land inside record data, which easily parses as a header of an
         // older message format.
         if header.magic >= last_magic {
-            (last_at, last_from, last_magic) = (at, expected, header.magic);
+            last_at = at;
+            last_from = expected;
+            last_magic = header.magic;
         }
         expected = expected.max(header.last.plus(1));
     }
@@ -312,7 +316,8 @@ pub fn scan_corruption(disk: &dyn Disk, work: &CorruptionScan) -> io::Result<Opt
     }
     walk.seek(last_at);
     if is_reached && walk.next_valid(last_from)?.is_none() {
-        (position, from) = (last_at, last_from);
+        position = last_at;
+        from = last_from;
     }
     walk.measure_hole(position, from, work.segment.base..work.end).map(Some)
 }

@@ -57,7 +57,9 @@ pub(super) struct ReplayBatch {
 impl ReplayBatch {
     /// `None` for formats 0 and 1, which have no producer ids.
     pub fn of(position: u64, header: &Header, bytes: &[u8]) -> Option<Self> {
-        let (position, base, last) = (position as u32, header.base, header.last);
+        let position = position as u32;
+        let base = header.base;
+        let last = header.last;
         (header.magic == 2).then(|| Self { position, base, last, info: header.info(bytes) })
     }
 }
@@ -137,7 +139,8 @@ pub(super) fn segment(
             let is_stand_in = at == 0 && !files.is_metadata_log() && is_zeros(&*file, len)?;
             len = if is_stand_in { 0 } else { len };
             valid = len;
-            let (position, position_end) = (at as u32, len as u32);
+            let position = at as u32;
+            let position_end = len as u32;
             holes.push(Hole { from: end, end: next_base, segment: base, position, position_end });
             break;
         }
@@ -249,7 +252,9 @@ pub(super) fn walk_headers(
     crc: Crc<'_>,
     mut visit: impl FnMut(u64, &Header, &[u8]),
 ) -> io::Result<Vec<Hole>> {
-    let (mut found, mut next, mut size) = (Vec::new(), base, 0);
+    let mut found = Vec::new();
+    let mut next = base;
+    let mut size = 0;
     if len == 0 {
         return Ok(found);
     }
@@ -266,7 +271,8 @@ pub(super) fn walk_headers(
             |it: &Header, bytes| first_offset(it) >= next && it.last < end && it.crc_matches(bytes);
         match if checks_crc { walk.next_whole_from(next)? } else { walk.next_header_after(size)? } {
             Step::Batch { header, bytes, .. } if !checks_crc || is_valid(&header, bytes) => {
-                (next, size) = (header.last.plus(1), header.size);
+                next = header.last.plus(1);
+                size = header.size;
                 visit(at, &header, bytes);
             }
             Step::End => return Ok(found),

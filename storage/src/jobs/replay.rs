@@ -139,7 +139,8 @@ fn replay(
 ) -> io::Result<Option<Edge>> {
     let mut edge = None;
     for (number, opened) in loaded.iter_mut().enumerate() {
-        let (base, size) = (opened.segment.base, opened.segment.tip.size);
+        let base = opened.segment.base;
+        let size = opened.segment.tip.size;
         let own_holes = || holes.iter().filter(|hole| hole.segment == base && hole.end > start);
         if base >= bases.end || (opened.end <= start && own_holes().next().is_none()) {
             continue;

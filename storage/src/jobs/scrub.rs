@@ -43,7 +43,8 @@ pub enum Corruption {
 /// Checks batches up to the end of the step, of the segment, or of the first corrupt range. Unless the cursor
 /// `is_trusted` to be a batch boundary of this file, a bad batch at the cursor restarts the segment.
 pub fn check(disk: &dyn Disk, range: &ScrubRange, is_trusted: bool) -> io::Result<Checked> {
-    let (mut cursor, size) = (range.cursor, range.cursor.segment_size);
+    let mut cursor = range.cursor;
+    let size = range.cursor.segment_size;
     if size == 0 {
         return Ok(Checked { cursor: range.end(), read_bytes: 0, corruption: None });
     }
@@ -88,14 +89,16 @@ pub fn load(disk: &dyn Disk, dir: &Path) -> io::Result<Progress> {
 
 /// Overwrites the file in place and without a sync, which would delay appends on the same file system.
 pub fn save(disk: &dyn Disk, dir: &Path, progress: Progress) -> io::Result<()> {
-    let (file, text) = (disk.open(&dir.join(names::SCRUB), OpenMode::Create)?, progress.encode());
+    let file = disk.open(&dir.join(names::SCRUB), OpenMode::Create)?;
+    let text = progress.encode();
     file.write_at(&text, 0)?;
     file.set_len(text.len() as u64)
 }
 
 /// Writes a corrupt range again if a buffered read finds it intact. The page cache may have the last copy.
 fn maybe_rewrite(disk: &dyn Disk, path: &Path, hole: Hole) -> io::Result<bool> {
-    let (position, size) = (u64::from(hole.position), hole.position_end - hole.position);
+    let position = u64::from(hole.position);
+    let size = hole.position_end - hole.position;
     if size > REWRITE_BYTES_MAX {
         return Ok(false);
     }

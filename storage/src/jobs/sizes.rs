@@ -93,14 +93,16 @@ impl<'a> Segments<'a> {
                 matches!(walk.next_header()?, Step::Batch { header, .. } if header.base <= entry.offset);
             walk.seek(if is_valid { entry.position.into() } else { 0 });
         }
-        let (mut largest, mut size) = (Timestamp::NONE, 0);
+        let mut largest = Timestamp::NONE;
+        let mut size = 0;
         loop {
             match walk.next_header_after(size)? {
                 Step::Batch { position, header, .. } if header.base >= offsets.end => {
                     return Ok((position, largest));
                 }
                 Step::Batch { position, header, .. } => {
-                    (largest, size) = (largest.max(header.max_timestamp), header.size);
+                    largest = largest.max(header.max_timestamp);
+                    size = header.size;
                     // An append in flight, or preallocated space, may follow.
                     if header.last.0.saturating_add(1) >= offsets.end.0 {
                         return Ok((position + u64::from(size), largest));
@@ -116,7 +118,9 @@ impl<'a> Segments<'a> {
     fn last_entry<E: Entry>(&self, base: Offset, suffix: &str, holds: impl Fn(&E) -> bool) -> Option<E> {
         const COUNT_MAX: u64 = 1 << 28;
         let file = self.disk.open(&names::segment_path(self.dir, base, suffix), OpenMode::Read).ok()?;
-        let (mut untried, mut last, mut bytes) = (0..COUNT_MAX, None, vec![0; E::BYTES]);
+        let mut untried = 0..COUNT_MAX;
+        let mut last = None;
+        let mut bytes = vec![0; E::BYTES];
         while !untried.is_empty() {
             let middle = untried.start.midpoint(untried.end);
             let is_whole = read_full(&*file, &mut bytes, middle * E::BYTES as u64).ok()? == E::BYTES;

@@ -93,7 +93,9 @@ fn last_indexed(disk: &dyn Disk, stray: &Path, base: Offset) -> Option<u64> {
 
 /// `None` unless the file has nothing but batches from `position` on, and at least one.
 fn walk(file: &dyn File, position: u64, len: u64) -> io::Result<Option<(Offset, LeaderEpoch)>> {
-    let (mut walk, mut end, mut size) = (Walk::new(file, position, len), None, 0);
+    let mut walk = Walk::new(file, position, len);
+    let mut end = None;
+    let mut size = 0;
     loop {
         match walk.next_header_after(size)? {
             Step::Batch { header, .. } => {

@@ -79,7 +79,8 @@ pub fn skip_hole(
         disk.open(&names::segment_path(dir, offset, suffix), OpenMode::Create)?;
         disk.sync_dir(dir)?;
     }
-    let (recovery_point, log_start) = (before.end, Some(before.log_start));
+    let recovery_point = before.end;
+    let log_start = Some(before.log_start);
     open_log(disk, dir, &OpenRules { clean: true, recovery_point, log_start, ..options.clone() })
 }
 
@@ -113,7 +114,8 @@ pub fn restart_tiered_log(
 }
 
 fn write_epochs(disk: &dyn Disk, log: &Loaded) -> io::Result<()> {
-    let (path, text) = (log.dir.join(names::LEADER_EPOCHS), log.epochs.encode());
+    let path = log.dir.join(names::LEADER_EPOCHS);
+    let text = log.epochs.encode();
     replace_with_reserve(disk, &path, text.len() as u64, &|| disk.write_atomic(&path, &text))
 }
 

@@ -218,11 +218,14 @@ impl<'f> Walk<'f> {
         else {
             return Ok(found);
         };
-        let (stored, claimed_end) = (bad.stored_crc(head), self.len.min(position + u64::from(bad.size)));
-        let (mut crc, mut checked) = (0, position + bad.checked_from() as u64);
+        let stored = bad.stored_crc(head);
+        let claimed_end = self.len.min(position + u64::from(bad.size));
+        let mut crc = 0;
+        let mut checked = position + bad.checked_from() as u64;
         while let Some((start, _)) = found.filter(|(start, _)| *start < claimed_end) {
             let Some(longer) = self.crc_append(&bad, crc, checked..start)? else { return Ok(None) };
-            (crc, checked) = (longer, checked.max(start));
+            crc = longer;
+            checked = checked.max(start);
             if crc == stored {
                 break;
             }

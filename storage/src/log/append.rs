@@ -202,7 +202,8 @@ impl Log {
         self.planned_end = end;
         let segment = self.active_mut();
         segment.roll_back(end);
-        let (file, truncate_to) = (segment.log.clone(), u64::from(segment.written.size));
+        let file = segment.log.clone();
+        let truncate_to = u64::from(segment.written.size);
         // Truncation frees the preallocated space.
         segment.allocated = truncate_to;
         self.is_undoing_roll = !remove.is_empty();

@@ -144,9 +144,12 @@ impl Log {
     pub fn dirt(&self, now: Timestamp, rules: &CleanRules) -> (u64, Dirtiness) {
         let dirty_from = self.dirty_from();
         let due = now.0.saturating_sub(rules.lag_ms_max.max(0));
-        let (mut clean_bytes, mut dirty_bytes, mut is_overdue) = (0, 0, false);
+        let mut clean_bytes = 0;
+        let mut dirty_bytes = 0;
+        let mut is_overdue = false;
         for at in 0..self.cleanable_count(now, rules) {
-            let (segment, next) = (&self.segments[at], self.segments[at + 1].base);
+            let segment = &self.segments[at];
+            let next = self.segments[at + 1].base;
             let size = u64::from(segment.written.size);
             // A partly cleaned segment counts as both clean and dirty.
             clean_bytes += if segment.base < dirty_from { size } else { 0 };
@@ -299,7 +302,8 @@ impl Log {
         if self.awaits_repair() {
             return 0;
         }
-        let (stable, dirty_from) = (self.last_stable_offset(), self.dirty_from());
+        let stable = self.last_stable_offset();
+        let dirty_from = self.dirty_from();
         let aged = now.0.saturating_sub(rules.lag_ms_min);
         let nexts = self.segments.iter().skip(1).map(|next| next.base);
         let cleanable = self.segments.iter().zip(nexts).take_while(|(segment, next)| {

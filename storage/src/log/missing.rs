@@ -29,10 +29,12 @@ impl Log {
         old.set_gone();
         let Tip { max_timestamp, max_offset, .. } = old.written;
         let tip = Tip { size: len, max_timestamp, max_offset, ..Tip::empty(file.base) };
-        let (stage, origin) = (old.stage, old.origin);
+        let stage = old.stage;
+        let origin = old.origin;
         let left = LoadedSegment::new(file.base, tip, old.modified, std::mem::take(&mut old.aborted));
         let mut segment = self.finished_segment(left, now.wall, origin);
-        (segment.stage, segment.copy) = (stage, self.copies);
+        segment.stage = stage;
+        segment.copy = self.copies;
         segment.log = FileHandle::existing(segment.log.path().to_owned());
         self.segments[at] = segment;
         let end = self.segments[at + 1].base;
@@ -58,7 +60,8 @@ impl Log {
         let mut open = Vec::new();
         let last_batch = self.recent.iter().rfind(|batch| batch.base < self.end).copied();
         for segment in self.segments.iter_mut().rev().take(OPEN_SEGMENTS_MAX) {
-            let (size, batch_at) = (segment.written.size, segment.checked_batch_at);
+            let size = segment.written.size;
+            let batch_at = segment.checked_batch_at;
             let mut holes = self.holes.iter().filter(|hole| hole.segment == segment.base);
             let is_known =
                 segment.stage == Stage::Finished && holes.clone().any(|it| it.position_end >= size);

@@ -71,7 +71,8 @@ impl Log {
         self.cached_locations.clear();
         // Reads must not assume that the copy is in the page cache.
         let end = segment_origin_end(self.active());
-        (self.resident.begin, self.resident.floor) = (end, end);
+        self.resident.begin = end;
+        self.resident.floor = end;
         self.synced_end = self.end;
         self.assert_order();
     }

@@ -217,12 +217,14 @@ impl Log {
 
     /// Only the new range is requested, because tmpfs frees the whole range of an allocation that fails.
     fn extend_reserve(&mut self) -> Option<Preallocate> {
-        let (reserve_bytes, left_bytes) = (self.config.reserve_bytes, self.preallocated_bytes());
+        let reserve_bytes = self.config.reserve_bytes;
+        let left_bytes = self.preallocated_bytes();
         if left_bytes > reserve_bytes / 2 {
             return None;
         }
         let segment = self.active_mut();
-        let (from, len) = (u64::from(segment.tip.size) + left_bytes, reserve_bytes - left_bytes);
+        let from = u64::from(segment.tip.size) + left_bytes;
+        let len = reserve_bytes - left_bytes;
         segment.allocated = from + len;
         Some(Preallocate { file: segment.log.clone(), from, len })
     }

@@ -196,7 +196,8 @@ impl Log {
     /// The complete batches of a range that was just located, if it starts at a batch in `recent`. Otherwise
     /// the result is empty.
     pub fn recent_batches(&self, range: &ReadRange) -> impl Iterator<Item = BatchLocation> {
-        let (segment, end) = (range.segment, range.position + u64::from(range.len));
+        let segment = range.segment;
+        let end = range.position + u64::from(range.len);
         let segment_end = Offset(segment.base.0.saturating_add(range.segment_span.into()));
         let size = self.index_of(segment).map_or(0, |at| self.segments[at].tip.size);
         let first = self.recent_before(segment.base..segment_end, range.position);
@@ -204,8 +205,10 @@ impl Log {
             self.recent.get(first).is_some_and(|batch| u64::from(batch.position) == range.position);
         (first..if is_known { self.recent.len() } else { first }).map_while(move |index| {
             let at = |index| self.recent.get(index).filter(|batch| batch.base < segment_end);
-            let (batch, next) = (at(index)?, at(index + 1).map_or(size, |next| next.position));
-            let (from, last) = (batch.base, batch.base.plus(batch.last_delta.into()));
+            let batch = at(index)?;
+            let next = at(index + 1).map_or(size, |next| next.position);
+            let from = batch.base;
+            let last = batch.base.plus(batch.last_delta.into());
             let size = next.checked_sub(batch.position).filter(|_| u64::from(next) <= end)?;
             Some(BatchLocation { segment, from, last, position: batch.position, size })
         })
@@ -214,7 +217,8 @@ impl Log {
     /// Drops a partial last batch from a range that was just located, and returns the offset at which the
     /// next range starts. `None`, with the range unchanged, if only a read from the file could tell.
     pub fn end_at_batch(&self, range: &mut ReadRange) -> Option<Offset> {
-        let (at, end) = (self.index_of(range.segment)?, range.position + u64::from(range.len));
+        let at = self.index_of(range.segment)?;
+        let end = range.position + u64::from(range.len);
         let segment_end = self.segments.get(at + 1).map_or(self.end, |segment| segment.base);
         if end >= u64::from(self.segments[at].written.size) {
             // The next segment exists as soon as a roll is planned, while writes to this one may be in
@@ -368,7 +372,8 @@ impl Log {
     pub fn scan_max_timestamp(&mut self) -> Option<Box<Lookup>> {
         let from = self.log_start;
         let at = self.segment_index(from).filter(|at| self.segments[*at].written.size > 0)?;
-        let (segment_view, later) = (self.segment_view(at, from), self.max_timestamp_from(at + 1));
+        let segment_view = self.segment_view(at, from);
+        let later = self.max_timestamp_from(at + 1);
         Some(Box::new(Lookup::for_largest(segment_view, &self.segments[at].index, from, later)))
     }
 

@@ -137,8 +137,10 @@ impl Log {
         if self.segments.range(at..=last).any(|segment| segment.stage != Stage::Finished) {
             return None;
         }
-        let (segment, end) = (&self.segments[at], self.segments[last + 1].base);
-        let (size, from) = (segment.written.size, hole.from.max(hole.segment));
+        let segment = &self.segments[at];
+        let end = self.segments[last + 1].base;
+        let size = segment.written.size;
+        let from = hole.from.max(hole.segment);
         let is_inserted = refill == Refill::Partial
             && hole.position_end >= size
             && (first > from.max(self.log_start) || (size > 0 && !hole.has_bytes()));
@@ -246,8 +248,9 @@ impl Log {
                 self.copies += 1;
                 let segment = &mut self.segments[at];
                 // A new id makes a move to another log dir copy the files again.
-                (segment.copy, segment.aborted_persisted, segment.aborted) =
-                    (self.copies, aborted.len(), aborted);
+                segment.copy = self.copies;
+                segment.aborted_persisted = aborted.len();
+                segment.aborted = aborted;
             }
         }
     }

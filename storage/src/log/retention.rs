@@ -80,7 +80,8 @@ impl Log {
         if !self.config.delete || !self.is_copying() {
             return None;
         }
-        let (keep_ms, keep_bytes) = (self.config.retention_ms, self.config.retention_bytes);
+        let keep_ms = self.config.retention_ms;
+        let keep_bytes = self.config.retention_bytes;
         let is_old = |timestamp: Timestamp| keep_ms >= 0 && now.wall.0.saturating_sub(timestamp.0) > keep_ms;
         // Retention by time stops at the first segment that has not expired, which may be a remote one.
         let mut is_first = self.log_start >= self.local_start()
@@ -89,7 +90,8 @@ impl Log {
                     remote.finished_from(self.log_start).take_while(|it| it.base < self.local_start());
                 earlier.enumerate().all(|(count, it)| count < SLICE_COUNT && is_old(it.max_timestamp))
             });
-        let (mut start, mut left_bytes) = (self.log_start, self.size_bytes() as i64);
+        let mut start = self.log_start;
+        let mut left_bytes = self.size_bytes() as i64;
         let kept = self.awaiting_refill(is_old);
         for (segment, next) in self.segments.iter().zip(self.segments.iter().skip(1)) {
             left_bytes -= i64::from(segment.written.size);
@@ -98,7 +100,8 @@ impl Log {
             if !is_due || next.base > self.high_watermark {
                 break;
             }
-            (start, is_first) = (next.base, true);
+            start = next.base;
+            is_first = true;
         }
         (start > self.log_start).then_some(start)
     }
@@ -134,7 +137,8 @@ impl Log {
         assert!(!self.is_replacing, "the copy would restore truncated records");
         self.segments.iter().for_each(Segment::set_gone);
         let hw = self.high_watermark.min(loaded.end).max(loaded.log_start);
-        let (copies, cleaned) = (self.copies + 1, self.cleaned);
+        let copies = self.copies + 1;
+        let cleaned = self.cleaned;
         *self = Self::new(loaded, self.config.clone(), now, self.rng.clone());
         self.copies = copies;
         self.cleaned = cleaned.map(|cleaned| cleaned.min(self.end));

@@ -44,11 +44,14 @@ impl Log {
         if !is_possible {
             return None;
         }
-        (self.end, self.synced_end) = (to, self.synced_end.min(to));
+        self.end = to;
+        self.synced_end = self.synced_end.min(to);
         self.copies += 1;
         let copy = self.copies;
         let segment = self.active_mut();
-        (segment.written, segment.copy, segment.complete) = (tip, copy, None);
+        segment.written = tip;
+        segment.copy = copy;
+        segment.complete = None;
         let back = Rollback { must_sync: self.synced_end == to, ..self.roll_back() };
         self.epochs.truncate_from_end(to);
         self.ends = Some(Ends::new());

@@ -25,7 +25,8 @@ impl Log {
                 && (1..cursor.segment_size).contains(&cursor.position)
         });
         let at = resumed.unwrap_or_else(|| self.segments.partition_point(|it| it.base < cursor.next));
-        let (segment, segment_end) = (self.segments.get(at)?, self.segments.get(at + 1)?.base);
+        let segment = self.segments.get(at)?;
+        let segment_end = self.segments.get(at + 1)?.base;
         let start = Cursor { next: segment.base, position: 0, segment_size: segment.written.size, ..cursor };
         (segment.stage == Stage::Finished && segment.base < cursor.end).then(|| ScrubRange {
             segment: segment.id(),

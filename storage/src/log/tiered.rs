@@ -84,7 +84,8 @@ impl Log {
         {
             at += 1;
         }
-        let (base, end) = (self.segments[at].base, self.segments.get(at + 1)?.base);
+        let base = self.segments[at].base;
+        let end = self.segments.get(at + 1)?.base;
         let is_busy = self.is_held || self.is_replacing || self.segments[at].stage != Stage::Finished;
         if is_busy || end > self.last_stable_offset() {
             return None;
@@ -127,7 +128,8 @@ impl Log {
     /// Where the lost offsets begin with which a closed segment ends, unless it has nothing but corrupt
     /// bytes. Those are copied as they are, except over a copy of its first offsets, which they would hide.
     pub(super) fn lost_tail(&self, at: usize, has_copy: bool) -> Option<Offset> {
-        let (base, end) = (self.segments[at].base, self.segments.get(at + 1)?.base);
+        let base = self.segments[at].base;
+        let end = self.segments.get(at + 1)?.base;
         let hole = self.hole_at(end.plus(-1)).filter(|hole| self.is_lost(hole))?;
         (hole.from > base || has_copy || !hole.has_bytes()).then_some(hole.from)
     }

@@ -80,8 +80,8 @@ impl Producers {
     #[must_use]
     pub fn may_correct(&self, correction: &Correction) -> bool {
         let Correction { id, wrong, right } = correction;
-        let (wrong_first, first) =
-            (wrong.and_then(|it| it.txn_first), self.get(*id).and_then(|it| it.txn_first));
+        let wrong_first = wrong.and_then(|it| it.txn_first);
+        let first = self.get(*id).and_then(|it| it.txn_first);
         self.is_untouched(correction)
             || wrong_first == right.txn_first
             || (first.is_some() && first == wrong_first && right.txn_first.is_some())

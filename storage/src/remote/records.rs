@@ -80,7 +80,9 @@ impl<'a> SegmentRecord<'a> {
     /// Encodes the record's value, with `now` as its event timestamp.
     #[must_use]
     pub fn encode(&self, broker_id: i32, now: Timestamp) -> Vec<u8> {
-        let (name, id, partition) = (Cow::Borrowed(&*self.topic), self.topic_id, self.partition.0);
+        let name = Cow::Borrowed(&*self.topic);
+        let id = self.topic_id;
+        let partition = self.partition.0;
         let record: Record<'_> = match &self.change {
             Change::Add(segment) => added::RemoteLogSegmentMetadataRecord {
                 remote_log_segment_id: added::RemoteLogSegmentIdEntry {

@@ -94,7 +94,8 @@ impl Lineage<'_> {
                 return Walked::Done(end.min(walk.counted_from).max(self.log_start));
             }
             // Sizes of single records are not known, so an overlap counts in proportion to its offsets.
-            let (new, all) = (end.min(walk.counted_from).0 - segment.base.0, end.0 - segment.base.0);
+            let new = end.min(walk.counted_from).0 - segment.base.0;
+            let all = end.0 - segment.base.0;
             walk.counted_bytes += (u128::from(segment.size_bytes) * new as u128 / all.max(1) as u128) as u64;
             walk.counted_from = segment.base;
         }

@@ -67,7 +67,8 @@ impl RemoteSegment {
             [only] => SegmentEpochs::One(only),
             _ => SegmentEpochs::Several(epochs.into()),
         };
-        let (state, custom_metadata) = (SegmentState::CopyStarted, Box::default());
+        let state = SegmentState::CopyStarted;
+        let custom_metadata = Box::default();
         Self { id, base, last, size_bytes, max_timestamp, is_txn_index_empty, state, epochs, custom_metadata }
     }
 

@@ -523,7 +523,8 @@ fn a_log_dir_shows_its_identity_partitions_and_checkpoints() {
 
 #[test]
 fn a_read_from_a_compaction_gap_does_not_skip_the_next_hole() {
-    let (disk, dir) = (MemDisk::default(), Path::new("/t-0"));
+    let disk = MemDisk::default();
+    let dir = Path::new("/t-0");
     disk.create_dir(dir).unwrap();
     for base in [0_i64, 10] {
         let at = |offset: i64| [&offset.to_be_bytes()[..], &crate::support::batch(1, 50, 1)[8..]].concat();
@@ -546,7 +547,8 @@ fn a_read_from_a_compaction_gap_does_not_skip_the_next_hole() {
 fn scrub_all(log: &mut Log, disk: &MemDisk) -> Vec<scrub::Corruption> {
     log.roll(crate::support::now(THEN.0));
     crate::support::perform(log, disk).unwrap();
-    let (mut cursor, mut found) = (log.begin_scrub(), Vec::new());
+    let mut cursor = log.begin_scrub();
+    let mut found = Vec::new();
     while let Some(range) = cursor.and_then(|cursor| log.scrub_range(cursor)) {
         let checked = scrub::check(disk, &range, true).unwrap();
         found.extend(checked.corruption);
@@ -570,7 +572,9 @@ fn scrubbing_finds_no_corruption_in_kafkas_old_compacted_or_preallocated_segment
 
 #[test]
 fn a_batch_over_16_mib_is_scrubbed_and_repaired() {
-    let (disk, dir, config) = (MemDisk::default(), Path::new("/data/t-0"), storage::LogConfig::default());
+    let disk = MemDisk::default();
+    let dir = Path::new("/data/t-0");
+    let config = storage::LogConfig::default();
     let path = dir.join("00000000000000000000.log");
     let mut intact = crate::support::batch(1, 17 << 20, THEN.0);
     // Leader epoch 0.

@@ -91,7 +91,8 @@ impl World {
 
     fn batch(&mut self, word: &str) -> (Origin, Vec<u8>) {
         let digits = word.find(|c: char| !c.is_ascii_digit()).unwrap_or(word.len());
-        let (id, rest) = (word[..digits].parse().unwrap_or(-1), &word[digits..]);
+        let id = word[..digits].parse().unwrap_or(-1);
+        let rest = &word[digits..];
         let timestamp = Timestamp(self.clock);
         if rest == "+" || rest == "-" {
             let marker = EndTxnMarker { commit: rest == "+", coordinator_epoch: 0 };
@@ -165,7 +166,8 @@ impl World {
     }
 
     fn batches(&mut self) -> Vec<Vec<u8>> {
-        let (mut offset, mut batches) = (self.log.log_start(), Vec::new());
+        let mut offset = self.log.log_start();
+        let mut batches = Vec::new();
         loop {
             let (bytes, _) = read(&mut self.log, &self.disk, offset, 1, true).unwrap();
             let Ok(header) = Header::parse(&bytes) else { return batches };
@@ -182,7 +184,8 @@ impl World {
             let info = BatchInfo::parse(&bytes).unwrap();
             text.push_str(if text.is_empty() { "" } else { " " });
             text.push_str(if batch.delete_horizon().is_some() { "~" } else { "" });
-            let (first, last) = (batch.base_offset(), batch.last_offset());
+            let first = batch.base_offset();
+            let last = batch.last_offset();
             if batch.record_count() == 0 {
                 assert_eq!(batch.base_timestamp(), Timestamp::NONE, "as Kafka leaves it");
                 let _ = write!(text, "<{first}-{last}>");
@@ -206,7 +209,8 @@ impl World {
         let mut aborting = Vec::new();
         let mut values = BTreeMap::new();
         for bytes in self.batches() {
-            let (batch, info) = (BatchView::parse(&bytes).unwrap(), BatchInfo::parse(&bytes).unwrap());
+            let batch = BatchView::parse(&bytes).unwrap();
+            let info = BatchInfo::parse(&bytes).unwrap();
             while aborted.first().is_some_and(|txn| txn.first <= batch.last_offset()) {
                 aborting.push(aborted.remove(0).producer_id);
             }
@@ -526,7 +530,9 @@ fn a_crash_at_any_file_operation_loses_nothing() {
     let mut whole = World::of(script);
     let before = whole.committed();
     whole.clean(&RULES, BUDGET).unwrap();
-    let (expected, mut operations, mut is_over) = (whole.shown().replace('~', ""), 0, false);
+    let expected = whole.shown().replace('~', "");
+    let mut operations = 0;
+    let mut is_over = false;
     while !is_over {
         for (power_loss, in_order) in [(false, true), (true, true), (true, false)] {
             let mut world = World::of(script);

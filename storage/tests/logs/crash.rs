@@ -237,7 +237,8 @@ impl World {
 
     /// Checks that a read at each offset returns the batch that was appended there.
     fn check(&mut self, holes_from: Offset) {
-        let (start, end) = (self.log.log_start(), self.log.end());
+        let start = self.log.log_start();
+        let end = self.log.end();
         let mut offset = start;
         while offset < end {
             let max = 1 + self.rng.below(2000) as u32;
@@ -351,7 +352,9 @@ impl World {
     fn after_open(&mut self) {
         let end = self.log.end();
         self.batches.split_off(&end.0);
-        (self.written, self.synced, self.recovery_point) = (end, end, end);
+        self.written = end;
+        self.synced = end;
+        self.recovery_point = end;
         self.log_start = self.log.log_start();
         // A producer continues after its last batch in the log.
         for id in 0..PRODUCERS as usize {

@@ -31,7 +31,8 @@ fn disk() -> MemDisk {
 
 #[test]
 fn partitions_of_a_topic_share_identical_files() {
-    let (disk, new) = (disk(), partitions(100));
+    let disk = disk();
+    let new = partitions(100);
     let taken = Path::new("/data/t1-7/something");
     disk.put(taken, b"of another topic".to_vec());
     let before = disk.operations();
@@ -54,7 +55,8 @@ fn partitions_of_a_topic_share_identical_files() {
 #[test]
 fn leaders_and_followers_of_a_topic_cost_one_more_file() {
     let operations = |epoch_of: fn(usize) -> Option<LeaderEpoch>| {
-        let (disk, mut new) = (disk(), partitions(50));
+        let disk = disk();
+        let mut new = partitions(50);
         new.iter_mut().enumerate().for_each(|(index, partition)| partition.epoch = epoch_of(index));
         assert!(create_partitions(&disk, Path::new(ROOT), &new).iter().all(Result::is_ok));
         for partition in &new {
@@ -71,7 +73,8 @@ fn leaders_and_followers_of_a_topic_cost_one_more_file() {
 fn a_crash_during_creation_leaves_no_partial_file() {
     let mut rng = Rng::new(1);
     for stop in 0..60 {
-        let (disk, new) = (disk(), partitions(3));
+        let disk = disk();
+        let new = partitions(3);
         disk.sync_dir(Path::new(ROOT)).unwrap();
         disk.stop_after(stop);
         let created = create_partitions(&disk, Path::new(ROOT), &new);
@@ -148,7 +151,8 @@ impl Disk for Starved<'_> {
 #[test]
 fn creation_without_descriptors_leaves_no_directory() {
     for opened in 0..8 {
-        let (disk, new) = (disk(), partitions(2));
+        let disk = disk();
+        let new = partitions(2);
         for created in create_partitions(&Starved(&disk, opened.into()), Path::new(ROOT), &new) {
             assert_eq!(created.unwrap_err().raw_os_error(), Some(EMFILE), "{opened} files opened");
         }

@@ -43,7 +43,8 @@ impl Disk for Racing<'_> {
 
 #[test]
 fn a_segment_that_is_replaced_during_its_open_is_not_read_from_its_replacement() {
-    let (disk, path) = (MemDisk::default(), Path::new("/data/0.log"));
+    let disk = MemDisk::default();
+    let path = Path::new("/data/0.log");
     disk.create_dir(Path::new("/data")).unwrap();
     disk.open(path, OpenMode::Create).unwrap();
     assert!(FileHandle::existing(path.into()).get(&disk).is_ok());

@@ -82,7 +82,8 @@ fn small_text_files_round_trip_byte_for_byte() {
     let mut seen: BTreeMap<String, usize> = BTreeMap::new();
     for (node, archive) in untouched() {
         for (path, packed) in archive.files() {
-            let (name, text) = (file_name(path), packed.bytes());
+            let name = file_name(path);
+            let text = packed.bytes();
             let written = match name {
                 names::META_PROPERTIES => {
                     let meta = MetaProperties::decode(&text).expect("Kafka wrote valid data");
@@ -120,7 +121,8 @@ fn small_text_files_round_trip_byte_for_byte() {
 
 #[test]
 fn producer_snapshots_round_trip_byte_for_byte() {
-    let (mut count, mut producers_max) = (0, 0);
+    let mut count = 0;
+    let mut producers_max = 0;
     for (node, archive) in untouched() {
         for (path, packed) in archive.files().filter(|(path, _)| file_name(path).ends_with(names::SNAPSHOT)) {
             let bytes = packed.bytes();
@@ -166,7 +168,8 @@ type Again = (i16, Option<i16>, Vec<u8>, Option<Vec<u8>>);
 macro_rules! again {
     ($family:ident, $key:expr, $value:expr) => {{
         let read = $family::Key::decode_framed($key).expect("Kafka wrote valid data");
-        let (kind, mut key) = (read.type_id(), Vec::new());
+        let kind = read.type_id();
+        let mut key = Vec::new();
         read.encode_framed(&mut key).expect("a decoded record encodes");
         let Some(bytes) = $value else { return (kind, None, key, None) };
         let (read, version) = $family::Value::decode_framed(kind, bytes).expect("Kafka wrote valid data");
@@ -250,7 +253,8 @@ fn coordinator_records_round_trip_byte_for_byte() {
 fn logs(archive: &Archive) -> BTreeMap<String, (i64, BTreeSet<i64>, i64)> {
     let mut logs: BTreeMap<String, (i64, BTreeSet<i64>, i64)> = BTreeMap::new();
     for (path, packed) in archive.files() {
-        let (dir, name) = (file_name(path.parent().expect("the file is in a log dir")), file_name(path));
+        let dir = file_name(path.parent().expect("the file is in a log dir"));
+        let name = file_name(path);
         if DirName::parse(dir).is_none_or(|dir| dir.kind != DirKind::Current) {
             continue;
         }
@@ -279,7 +283,8 @@ fn a_clean_shutdown_checkpoints_and_snapshots_each_log_end_offset() {
             .map(|entry| (DirName::current(&entry.topic, entry.partition), entry.offset.0))
             .collect()
         };
-        let (points, marks) = (checkpoint(names::RECOVERY_POINTS), checkpoint(names::HIGH_WATERMARKS));
+        let points = checkpoint(names::RECOVERY_POINTS);
+        let marks = checkpoint(names::HIGH_WATERMARKS);
         let starts = checkpoint(names::LOG_STARTS);
         for (partition, (first, snapshots, end)) in &logs {
             let what = format!("{node} {partition}: {first} {snapshots:?} {end}");

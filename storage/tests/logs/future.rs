@@ -13,7 +13,8 @@ const LOG: &str = "00000000000000000000.log";
 /// More is appended during each sync than the final step may leave unsynced.
 #[test]
 fn a_future_replica_catches_up_when_appends_outpace_syncs() {
-    let (disk, from) = (MemDisk::default(), Path::new("/a/t-0"));
+    let disk = MemDisk::default();
+    let from = Path::new("/a/t-0");
     disk.put(Path::new("/b/meta.properties"), Vec::new());
     let mut replica =
         FutureReplica::begin(&disk, Path::new("/b"), "t-0.1-delete", "t-0.1-future", Uuid::ZERO).unwrap();
@@ -36,7 +37,8 @@ fn a_future_replica_catches_up_when_appends_outpace_syncs() {
 /// Appends are paused during the final step, and each file costs a sync.
 #[test]
 fn the_final_step_of_a_move_is_cheap_with_many_small_segments() {
-    let (disk, from) = (MemDisk::default(), Path::new("/a/t-0"));
+    let disk = MemDisk::default();
+    let from = Path::new("/a/t-0");
     disk.put(Path::new("/b/meta.properties"), Vec::new());
     let mut replica =
         FutureReplica::begin(&disk, Path::new("/b"), "t-0.1-delete", "t-0.1-future", Uuid::ZERO).unwrap();
@@ -63,7 +65,8 @@ fn the_final_step_of_a_move_is_cheap_with_many_small_segments() {
 #[test]
 fn a_future_replica_replaces_a_producer_snapshot_copied_before_a_truncation() {
     const SNAPSHOT: &str = "00000000000000000005.snapshot";
-    let (disk, from) = (MemDisk::default(), Path::new("/a/t-0"));
+    let disk = MemDisk::default();
+    let from = Path::new("/a/t-0");
     disk.put(Path::new("/b/meta.properties"), Vec::new());
     let mut replica =
         FutureReplica::begin(&disk, Path::new("/b"), "t-0.1-delete", "t-0.1-future", Uuid::ZERO).unwrap();

@@ -176,7 +176,8 @@ fn a_gap_after_a_segment_that_was_never_synced_is_a_hole() {
 #[test]
 fn removed_oldest_segments_are_reported_except_in_the_metadata_log() {
     for (dir, expected) in [(DIR, Some((Offset(0), Offset(3)))), ("/data/__cluster_metadata-0", None)] {
-        let (disk, dir) = (MemDisk::default(), Path::new(dir));
+        let disk = MemDisk::default();
+        let dir = Path::new(dir);
         disk.create_dir(dir).unwrap();
         disk.write_atomic(&names::segment_path(dir, Offset(0), names::INDEX), &[]).unwrap();
         disk.write_atomic(&names::segment_path(dir, Offset(3), names::LOG), &batches(&[3])).unwrap();
@@ -262,7 +263,8 @@ fn a_crash_at_any_file_operation_of_a_repair_leaves_the_hole_or_the_records() {
         (disk, log)
     };
     for (refill, lost) in [(Refill::Exact, 4..5), (Refill::Partial, 3..6)] {
-        let (mut operations, mut is_over) = (0, false);
+        let mut operations = 0;
+        let mut is_over = false;
         while !is_over {
             for seed in 0..4 {
                 let (disk, mut log) = damaged(refill);

@@ -24,7 +24,8 @@ fn batches(bases: impl IntoIterator<Item = i64>) -> Vec<u8> {
 }
 
 fn recovered(bytes: Vec<u8>) -> (MemDisk, Log) {
-    let (disk, config) = (MemDisk::default(), LogConfig { recent_batches_max: 1, ..LogConfig::default() });
+    let disk = MemDisk::default();
+    let config = LogConfig { recent_batches_max: 1, ..LogConfig::default() };
     create_partition(&disk, Path::new(DIR), None, Offset(0)).unwrap();
     disk.put(Path::new(FILE), bytes);
     let (loaded, _) = open_log(&disk, Path::new(DIR), &options(&config, false, Offset(90))).unwrap();
@@ -99,7 +100,8 @@ fn an_internal_read_keeps_the_batch_between_a_gap_and_a_lowered_base_offset() {
 
 #[test]
 fn a_read_from_the_gap_before_a_segment_rejects_a_batch_that_begins_in_that_gap() {
-    let (disk, config) = (MemDisk::default(), LogConfig { recent_batches_max: 1, ..LogConfig::default() });
+    let disk = MemDisk::default();
+    let config = LogConfig { recent_batches_max: 1, ..LogConfig::default() };
     let file = Path::new("/data/t-0/00000000000000000012.log");
     create_partition(&disk, Path::new(DIR), None, Offset(12)).unwrap();
     disk.put(file, batches([12, 15]));

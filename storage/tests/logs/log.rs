@@ -79,7 +79,9 @@ fn a_failed_write_is_rolled_back_completely() {
         append(&mut log, &disk, n, &mut batch(3, 200, 1000)).unwrap();
     }
     perform(&mut log, &disk).unwrap();
-    let (end, size, segments) = (log.end(), log.size_bytes(), log.segments_count());
+    let end = log.end();
+    let size = log.size_bytes();
+    let segments = log.segments_count();
     let mut planned = Vec::new();
     for n in 0..20 {
         let mut bytes = batch(3, 200, 1000);
@@ -327,7 +329,8 @@ fn a_segment_deletion_superseded_by_a_later_one_is_no_longer_pending() {
             .find(|work| matches!(work, storage::work::Work::Delete(_)))
             .expect("a deletion is pending")
     };
-    let (first, second) = (delete_all(1000), delete_all(2000));
+    let first = delete_all(1000);
+    let second = delete_all(2000);
     assert!(log.is_pending(&first) && log.is_pending(&second));
     let storage::work::Work::Delete(delete) = &second else { unreachable!("the work is a deletion") };
     storage::jobs::perform::rename_deleted(&disk, delete).unwrap();
@@ -378,7 +381,8 @@ fn delete_records_advances_the_log_start_and_frees_segments() {
 // A follower rolls after a truncation, and a segment gets its file with its first write.
 #[test]
 fn a_log_keeps_its_end_when_only_a_segment_without_records_is_left() {
-    let (disk, config) = (MemDisk::default(), LogConfig::default());
+    let disk = MemDisk::default();
+    let config = LogConfig::default();
     let mut log = fresh(&disk, &config);
     append(&mut log, &disk, 0, &mut batch(2, 100, 1000)).unwrap();
     assert!(log.roll(now(0)));
@@ -416,7 +420,8 @@ fn a_follower_truncates_to_a_batch_boundary_and_appends_again() {
 
 #[test]
 fn a_truncation_writes_the_leader_epochs_with_the_reserve_on_a_full_disk() {
-    let (disk, dir) = (MemDisk::default(), Path::new("/data/t-0"));
+    let disk = MemDisk::default();
+    let dir = Path::new("/data/t-0");
     let mut log = fresh(&disk, &small());
     for n in 0..2 {
         append(&mut log, &disk, n, &mut batch(3, 50, 1000)).unwrap();
@@ -473,7 +478,8 @@ fn preallocate_allocates_each_segment_within_its_share_of_free_space() {
 fn a_range_ends_at_a_whole_written_batch_also_while_a_roll_is_planned() {
     let mut log = fresh(&MemDisk::default(), &small());
     let mut bytes = batch(1, 1_000, 1000);
-    let (info, size) = (BatchInfo::parse(&bytes).unwrap(), bytes.len() as u32);
+    let info = BatchInfo::parse(&bytes).unwrap();
+    let size = bytes.len() as u32;
     // The fourth batch rolls the segment.
     for _ in 0..4 {
         log.plan_append(now(0), LeaderEpoch(0), Origin::Client, &mut bytes, &info).unwrap();
@@ -616,7 +622,8 @@ fn a_log_on_a_full_disk_opens_without_indexes_and_rebuilds_them_later() {
         append(&mut log, &disk, 1000 + n, &mut batch(3, 100, 1000 + n)).unwrap();
         perform(&mut log, &disk).unwrap();
     }
-    let (end, segments) = (log.end(), log.segments_count());
+    let end = log.end();
+    let segments = log.segments_count();
     let expected = read_all(&mut log, &disk, Offset(0), 1000);
     assert!(segments > 3);
     let indexes = |disk: &MemDisk| {
@@ -710,7 +717,9 @@ fn valid_batches_after_a_hole_that_spans_two_segments_are_kept() {
 #[test]
 fn a_segment_that_was_never_synced_may_be_torn_between_two_batches() {
     for is_synced in [false, true] {
-        let (disk, config, dir) = (MemDisk::default(), small(), Path::new("/data/t-0"));
+        let disk = MemDisk::default();
+        let config = small();
+        let dir = Path::new("/data/t-0");
         let mut log = fresh(&disk, &config);
         while log.segments_count() < 2 {
             append(&mut log, &disk, 1000, &mut batch(5, 100, 1000)).unwrap();
@@ -727,7 +736,8 @@ fn a_segment_that_was_never_synced_may_be_torn_between_two_batches() {
 
 #[test]
 fn the_segment_check_before_a_remote_copy_finds_a_corrupt_batch_in_its_last_slice() {
-    let (disk, config) = (MemDisk::default(), small());
+    let disk = MemDisk::default();
+    let config = small();
     let mut log = fresh(&disk, &config);
     for _ in 0..30 {
         append(&mut log, &disk, 1000, &mut batch(1, 100, 1000)).unwrap();

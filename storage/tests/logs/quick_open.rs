@@ -14,7 +14,8 @@ const DIR: &str = "/data/t-0";
 
 /// A log with one record, after a clean shutdown.
 fn closed() -> (MemDisk, LogConfig) {
-    let (disk, config) = (MemDisk::default(), LogConfig::default());
+    let disk = MemDisk::default();
+    let config = LogConfig::default();
     create_partition(&disk, Path::new(DIR), None, Offset(0)).unwrap();
     let (loaded, _) = open_log(&disk, Path::new(DIR), &options(&config, false, Offset(0))).unwrap();
     let mut log = log_of(loaded, &config);
@@ -59,7 +60,8 @@ fn a_quick_open_defers_a_log_that_needs_recovery() {
 
 #[test]
 fn an_empty_log_opens_without_pending_work() {
-    let (disk, config) = (MemDisk::default(), LogConfig::default());
+    let disk = MemDisk::default();
+    let config = LogConfig::default();
     let path = Path::new(DIR).to_owned();
     disk.create_dir(Path::new("/data")).unwrap();
     let new = NewPartition { path, topic_id: Uuid::ZERO, epoch: Some(LeaderEpoch(3)) };

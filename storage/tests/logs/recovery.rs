@@ -20,7 +20,8 @@ fn the_truncation_of_a_torn_tail_keeps_the_aborts_of_a_segment_without_indexes()
     }
     rot(&disk, 3);
     let config = LogConfig::default();
-    let (synced, holes_above_recovery_point) = (Offset(3), true);
+    let synced = Offset(3);
+    let holes_above_recovery_point = true;
     let rules =
         OpenRules { holes_above_recovery_point, torn_from: Some(synced), ..options(&config, false, synced) };
     for _ in 0..2 {

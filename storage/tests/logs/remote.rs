@@ -26,7 +26,8 @@ fn epochs(entries: &[(i32, i64)]) -> Epochs {
 fn segment(number: u128, last: i64, entries: &[(i32, i64)]) -> RemoteSegment {
     let starts =
         entries.iter().map(|&(epoch, start)| EpochStart { epoch: LeaderEpoch(epoch), start: Offset(start) });
-    let (base, size_bytes) = (entries[0].1, 10 * (last + 1 - entries[0].1) as u32);
+    let base = entries[0].1;
+    let size_bytes = 10 * (last + 1 - entries[0].1) as u32;
     RemoteSegment::new(
         id(number),
         Offset(base),
@@ -73,7 +74,8 @@ fn start_by_size(
     retention_bytes: u64,
 ) -> (i64, usize) {
     let local = local.iter().map(|&(base, size_bytes)| (Offset(base), size_bytes));
-    let (mut walk, mut slices) = (lineage.begin_size_walk(log, local, retention_bytes), 1);
+    let mut walk = lineage.begin_size_walk(log, local, retention_bytes);
+    let mut slices = 1;
     loop {
         match lineage.walk(log, walk) {
             Walked::Done(start) => return (start.0, slices),
@@ -132,10 +134,12 @@ fn an_offset_in_overlapping_remote_segments_resolves_to_the_latest_copy_that_has
 
 #[test]
 fn remote_segment_lookups_match_a_linear_scan_under_random_overlaps_and_deletions() {
-    let (mut rng, mut log) = (Rng::new(1), RemoteLog::default());
+    let mut rng = Rng::new(1);
+    let mut log = RemoteLog::default();
     let mut model: Vec<(u128, i64, i64)> = Vec::new();
     for number in 0..2_000 {
-        let (base, span_max) = (rng.below(500) as i64, if rng.one_in(20) { 300 } else { 10 });
+        let base = rng.below(500) as i64;
+        let span_max = if rng.one_in(20) { 300 } else { 10 };
         let last = base + rng.below(span_max) as i64;
         log.apply(Change::Add(segment(number, last, &[(0, base)])));
         log.apply(update(number, CopyFinished));
@@ -193,8 +197,8 @@ fn an_empty_epoch_does_not_exclude_a_segment_from_the_lineage() {
 #[test]
 fn a_new_leader_counts_records_in_both_tiers_once() {
     let log = copied(&[(99, &[(0, 0)]), (199, &[(0, 100)]), (299, &[(0, 200)])]);
-    let (known, local) =
-        (epochs(&[(0, 0), (1, 400)]), [(0, 1_000), (100, 1_000), (200, 1_000), (300, 1_000)]);
+    let known = epochs(&[(0, 0), (1, 400)]);
+    let local = [(0, 1_000), (100, 1_000), (200, 1_000), (300, 1_000)];
     let start = |retention_bytes| start_by_size(lineage(&known, 0, 400), &log, &local, retention_bytes).0;
     assert_eq!([4_000, 3_001, 3_000, 2_000, 0].map(start), [0, 0, 100, 200, 300]);
 }
@@ -231,7 +235,8 @@ fn overlapping_segments_are_deleted_once_the_log_start_has_passed_them() {
 
 #[test]
 fn retention_stops_at_the_high_watermark() {
-    let (log, known) = (copied(&[(99, &[(0, 0)]), (199, &[(0, 100)])]), epochs(&[(0, 0)]));
+    let log = copied(&[(99, &[(0, 0)]), (199, &[(0, 100)])]);
+    let known = epochs(&[(0, 0)]);
     let lineage = Lineage { high_watermark: Offset(150), ..lineage(&known, 0, 300) };
     assert_eq!(lineage.start_by_time(&log, Timestamp(1_000)), Offset(100));
     assert_eq!(start_by_size(lineage, &log, &[], 0).0, 100);
@@ -239,7 +244,8 @@ fn retention_stops_at_the_high_watermark() {
 
 #[test]
 fn an_abandoned_copy_is_deleted_only_when_another_covers_its_offsets() {
-    let (mut log, known) = (RemoteLog::default(), epochs(&[(0, 0)]));
+    let mut log = RemoteLog::default();
+    let known = epochs(&[(0, 0)]);
     log.apply(Change::Add(segment(0, 99, &[(0, 0)])));
     log.apply(Change::Add(segment(1, 119, &[(0, 0)])));
     assert_eq!(numbers(lineage(&known, 0, 300).unfinished(&log)), []);
@@ -258,7 +264,8 @@ fn an_abandoned_copy_is_kept_unless_fully_covered_in_the_same_epoch() {
 
 #[test]
 fn only_deletion_records_raise_the_log_start_to_the_first_remote_segment() {
-    let (log, mut remote) = (offloaded(300), copied(&[(99, &[(0, 50)]), (299, &[(0, 200)])]));
+    let log = offloaded(300);
+    let mut remote = copied(&[(99, &[(0, 50)]), (299, &[(0, 200)])]);
     assert_eq!([&RemoteLog::default(), &remote].map(|it| log.first_stored(it).0), [0, 0]);
     remote.apply(update(0, DeleteStarted));
     assert_eq!(log.first_stored(&remote), Offset(100));
@@ -266,7 +273,9 @@ fn only_deletion_records_raise_the_log_start_to_the_first_remote_segment() {
 
 #[test]
 fn retention_bytes_sums_a_long_remote_log_in_slices() {
-    let (mut log, known, count) = (RemoteLog::default(), epochs(&[(0, 0)]), 3 * SLICE_COUNT as i64);
+    let mut log = RemoteLog::default();
+    let known = epochs(&[(0, 0)]);
+    let count = 3 * SLICE_COUNT as i64;
     for offset in 0..count {
         log.apply(Change::Add(segment(offset as u128, offset, &[(0, offset)])));
         log.apply(update(offset as u128, CopyFinished));
@@ -292,7 +301,8 @@ fn leader_epochs_are_restored_from_remote_segments_in_slices() {
 /// Any client with access may write to the metadata topic.
 #[test]
 fn records_with_extreme_values_cause_no_panic() {
-    let (mut rng, mut applied_count) = (Rng::new(1), 0);
+    let mut rng = Rng::new(1);
+    let mut applied_count = 0;
     for _ in 0..300 {
         let mut remote = copied(&[(99, &[(0, 0)])]);
         let mut value = || [i64::MIN, -1, 0, 1, 99, 100, 150, i64::MAX - 1, i64::MAX][rng.below(9) as usize];
@@ -301,7 +311,9 @@ fn records_with_extreme_values_cause_no_panic() {
                 epoch: LeaderEpoch(value().clamp(i32::MIN.into(), i32::MAX.into()) as i32),
                 start: Offset(value()),
             }));
-            let (base, last, time) = (Offset(value()), Offset(value()), Timestamp(value()));
+            let base = Offset(value());
+            let last = Offset(value());
+            let time = Timestamp(value());
             let change =
                 Change::Add(RemoteSegment::new(id(number), base, last, value() as u32, time, true, starts));
             let record =

@@ -192,7 +192,8 @@ fn a_repair_in_two_parts_keeps_an_abort_although_the_log_starts_inside_a_segment
 /// A follower of `p d1 p | a1 | p | p` that has skipped the abort marker at 3, and that marker.
 fn without_abort() -> (MemDisk, Log, Vec<u8>) {
     let abort = written("p d1 p | a1").files()[&path(3, names::LOG)].clone();
-    let (disk, config) = (written("p d1 p"), LogConfig::default());
+    let disk = written("p d1 p");
+    let config = LogConfig::default();
     let rules = options(&config, true, Offset(3));
     let mut log = log_of(skip_hole(&disk, Path::new(DIR), Offset(3), Offset(4), &rules).unwrap().0, &config);
     write(&mut log, &disk, "p | p");
@@ -401,7 +402,8 @@ fn a_segment_that_is_shortened_before_it_is_finished_keeps_its_aborts_and_produc
 #[test]
 fn a_future_replica_gets_the_snapshots_and_aborts_that_a_repair_has_corrected() {
     let replaced = || {
-        let (disk, copy) = (written("d1 p"), written("d1 c1").files()[&path(0, names::LOG)].clone());
+        let disk = written("d1 p");
+        let copy = written("d1 c1").files()[&path(0, names::LOG)].clone();
         let mut log = recover(&disk);
         write(&mut log, &disk, "p | p | d1 a1 | p");
         rot(&disk, 0);

@@ -80,7 +80,8 @@ fn corrupt_transactions(commits: &[bool], corrupted: usize) -> MemDisk {
 
 #[test]
 fn corruption_below_the_log_start_offset_loses_no_aborted_transaction() {
-    let (disk, config) = (corrupt_transactions(&[true, false, true], 0), LogConfig::default());
+    let disk = corrupt_transactions(&[true, false, true], 0);
+    let config = LogConfig::default();
     let mut rules = options(&config, false, Offset(6));
     rules.log_start = Some(Offset(2));
     let mut log = log_of(open_log(&disk, Path::new(DIR), &rules).unwrap().0, &config);
@@ -91,7 +92,8 @@ fn corruption_below_the_log_start_offset_loses_no_aborted_transaction() {
 
 #[test]
 fn a_corrupt_marker_changes_no_outcome_in_the_txn_index() {
-    let (dir, config) = (Path::new(DIR), LogConfig::default());
+    let dir = Path::new(DIR);
+    let config = LogConfig::default();
     for corrupted in [1, 3, 5] {
         let disk = corrupt_transactions(&[false, true, false, true, false], corrupted);
         let rules = options(&config, false, Offset(10));
@@ -112,7 +114,8 @@ fn last_stable_offset_stays_at_the_oldest_open_transaction_even_after_a_kill() {
     let disk = MemDisk::default();
     let config = LogConfig { segment_bytes: 400, index_interval_bytes: 100, ..LogConfig::default() };
     let mut log = fresh(&disk, &config);
-    let (client, coordinator) = (Origin::Client, Origin::Coordinator);
+    let client = Origin::Client;
+    let coordinator = Origin::Coordinator;
     append(&mut log, &disk, client, data(1, 0, 0, 3, true)).unwrap();
     append(&mut log, &disk, client, data(2, 0, 0, 3, true)).unwrap();
     append(&mut log, &disk, client, data(3, 0, 0, 3, false)).unwrap();
@@ -159,7 +162,8 @@ fn an_aborted_transaction_is_recovered_after_a_kill_during_a_segment_roll() {
     let disk = MemDisk::default();
     let config = LogConfig { index_interval_bytes: 0, ..LogConfig::default() };
     let mut log = fresh(&disk, &config);
-    let (client, coordinator) = (Origin::Client, Origin::Coordinator);
+    let client = Origin::Client;
+    let coordinator = Origin::Coordinator;
     append(&mut log, &disk, client, data(1, 0, 0, 3, true)).unwrap();
     append(&mut log, &disk, client, data(1, 0, 3, 3, true)).unwrap();
     let write = log.gathered_sidecars().expect("the second batch has an entry");
@@ -211,7 +215,8 @@ fn a_retry_returns_the_original_offset_also_after_a_restart() {
 /// The directory may be the target of a link.
 #[test]
 fn emptying_a_deleted_partition_spares_other_files_and_the_log_of_another_topic() {
-    let (disk, path) = (MemDisk::default(), Path::new(DIR));
+    let disk = MemDisk::default();
+    let path = Path::new(DIR);
     let [own, other] = [1, 2].map(|byte| protocol::Uuid([byte; 16]));
     create_partition(&disk, path, Some(own), Offset(0)).unwrap();
     disk.put(&path.join("2024.csv"), b"kept".to_vec());
@@ -281,7 +286,8 @@ fn a_log_with_aborted_transactions_opens_on_a_full_disk() {
 /// A coordinator that stops before it has recorded a transaction's completion resends the markers.
 #[test]
 fn a_duplicate_abort_marker_needs_no_txn_index() {
-    let (disk, config) = (MemDisk::default(), LogConfig::default());
+    let disk = MemDisk::default();
+    let config = LogConfig::default();
     let mut log = fresh(&disk, &config);
     append(&mut log, &disk, Origin::Client, data(1, 0, 0, 3, true)).unwrap();
     for _ in 0..2 {

@@ -159,7 +159,8 @@ fn add_topics(node: &Node, numbers: Range<usize>) -> Result<(), client::Error> {
 fn dump(admin: SocketAddr, file: &Path) -> Result<String, String> {
     let response =
         post(admin, &json!({ "type": "read", "mbean": "*:*", "config": { "canonicalNaming": false } }))?;
-    let (beans, mut text) = (response["value"].as_object().ok_or("no MBeans")?, String::new());
+    let beans = response["value"].as_object().ok_or("no MBeans")?;
+    let mut text = String::new();
     for (name, attributes) in beans.iter().filter(|(name, _)| !name.starts_with("java.lang:")) {
         for (attribute, value) in attributes.as_object().into_iter().flatten() {
             let (kind, value) = match value {
@@ -189,7 +190,8 @@ fn mirror<'a>(agents: impl Iterator<Item = &'a Agent>, beans: &Path, rules: &Pat
 }
 
 fn compare_series(exporter: &Agent, has_steady_values: bool) -> Result<String, String> {
-    let (ours, theirs) = (scrape(exporter.own)?, scrape(exporter.real)?);
+    let ours = scrape(exporter.own)?;
+    let theirs = scrape(exporter.real)?;
     let differs = |key: &&String| match (ours.get(*key), theirs.get(*key)) {
         (Some(one), Some(other)) => one != other && (has_steady_values || key.starts_with('#')),
         _ => true,
@@ -256,7 +258,8 @@ fn requests() -> Vec<Value> {
 fn compare_responses(jolokia: &Agent) -> Result<String, String> {
     let requests = requests();
     let body = Value::from(requests.clone());
-    let (ours, theirs) = (post(jolokia.own, &body)?, post(jolokia.real, &body)?);
+    let ours = post(jolokia.own, &body)?;
+    let theirs = post(jolokia.real, &body)?;
     let mut differences = String::new();
     for (at, request) in requests.iter().enumerate() {
         let [ours, theirs] = [&ours[at], &theirs[at]].map(|it| {

@@ -40,7 +40,9 @@ pub fn check_plain_history(finished: &ProgramResult) -> Result<String, String> {
 }
 
 fn check(finished: &ProgramResult, plain_producer: Option<u32>) -> Result<String, String> {
-    let (mut events, mut epochs, mut remark) = (Vec::new(), BTreeMap::new(), String::new());
+    let mut events = Vec::new();
+    let mut epochs = BTreeMap::new();
+    let mut remark = String::new();
     for line in finished.printed.lines() {
         match (event(line), leader_epoch(line)) {
             (Some(event), _) => events.push(event),

@@ -76,7 +76,8 @@ fn scraped() -> Result<(Prometheus, Vec<(Host, Connection)>), String> {
         hosts.push((host, connection));
     }
     let jobs = [("corelog", ours), ("kafka", kafkas)];
-    let (prometheus, began) = (Prometheus::start("prometheus", &jobs), Instant::now());
+    let prometheus = Prometheus::start("prometheus", &jobs);
+    let began = Instant::now();
     while let Some((job, _)) = jobs.iter().find(|(job, _)| prometheus.sum(job, "up", &[]) != Some(1.0)) {
         if began.elapsed() > WAIT_MAX {
             return Err(format!("{job} is not scraped"));

@@ -188,7 +188,9 @@ pub fn dump_dirs(dirs: &[PathBuf], tail: Tail, compacted: &[&str]) -> Result<Str
     let entries = |dir: &PathBuf| std::fs::read_dir(dir).expect("a directory").flatten().map(|e| e.path());
     let of_metadata =
         |p: &Path| p.extension().is_some_and(|e| e == "log" || e == "checkpoint") && is_filled(p);
-    let (mut files, mut metadata, mut newest) = (Vec::new(), Vec::new(), Vec::new());
+    let mut files = Vec::new();
+    let mut metadata = Vec::new();
+    let mut newest = Vec::new();
     for folder in dirs.iter().flat_map(entries).filter(|folder| folder.is_dir()) {
         let is_metadata = folder.ends_with("__cluster_metadata-0");
         let mut requested: Vec<PathBuf> =

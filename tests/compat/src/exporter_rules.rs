@@ -67,7 +67,9 @@ pub fn check(report: &mut Report, jar: &str) {
 fn compare(own: SocketAddr, standalone: SocketAddr) -> Result<String, String> {
     let mut lasting: Option<BTreeMap<String, String>> = None;
     for _ in 0..ROUNDS_COUNT {
-        let (before, theirs, after) = (scrape(own)?, scrape(standalone)?, scrape(own)?);
+        let before = scrape(own)?;
+        let theirs = scrape(standalone)?;
+        let after = scrape(own)?;
         let keys: BTreeSet<&String> = before.keys().chain(theirs.keys()).collect();
         let mut differences = BTreeMap::new();
         let mut equal_count = 0;
@@ -97,7 +99,8 @@ fn scrape(address: SocketAddr) -> Result<Lines, String> {
     if !text.lines().any(|line| ["jmx_scrape_error 0", "jmx_scrape_error 0.0"].contains(&line)) {
         return Err(format!("the scrape of {address} has failed"));
     }
-    let (mut lines, mut counts) = (Lines::new(), BTreeMap::new());
+    let mut lines = Lines::new();
+    let mut counts = BTreeMap::new();
     for line in text.lines() {
         let prefix = ["# TYPE ", "# HELP "].into_iter().find(|it| line.starts_with(it)).unwrap_or("");
         let name = line[prefix.len()..].split([' ', '{']).next().unwrap_or_default();

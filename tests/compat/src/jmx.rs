@@ -144,7 +144,8 @@ fn jmx_fetch(node: &Node, port: u16) -> Result<String, String> {
 
 fn exporter(node: &Node, port: u16, web: u16) -> Result<String, String> {
     write(node, "exporter.yaml", &format!("hostPort: 127.0.0.1:{port}\nrules: [pattern: '.*']\n"));
-    let (mut command, web) = (java(), SocketAddr::from((Ipv4Addr::LOCALHOST, web)));
+    let mut command = java();
+    let web = SocketAddr::from((Ipv4Addr::LOCALHOST, web));
     command.args(["-jar", &jar(1)?, &web.to_string(), &path(node, "exporter.yaml")]);
     let scraped = while_running(command, || it::http::call(web, "GET", "/metrics", "").ok());
     let (_, text) = scraped.ok_or("the exporter does not answer")?;

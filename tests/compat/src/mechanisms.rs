@@ -100,7 +100,8 @@ fn check_clients(report: &mut Report, cluster: &Cluster, kdc: &Kdc) {
         eventually(words, || corelog(&format!("{words} --bootstrap-server {}", cluster[2].address())).ok())
     };
     admin("topics --create --topic t --replica-assignment 1:2,2:1 --config min.insync.replicas=2");
-    let (bootstrap, input) = (secure_address(&cluster[2]), kdc.folder.file("input", &"record\n".repeat(10)));
+    let bootstrap = secure_address(&cluster[2]);
+    let input = kdc.folder.file("input", &"record\n".repeat(10));
     let kerberos = format!("sasl.kerberos.service.name=kafka\nsasl.jaas.config={}", kdc.jaas("app", "app"));
     let oauth = format!(
         "sasl.jaas.config={OAUTH}LoginModule required;\nsasl.login.callback.handler.class={OAUTH}LoginCallbackHandler\n\

@@ -127,7 +127,8 @@ fn with_zookeeper(kafka: &Kafka) -> Outcome {
 
 /// A controller, and a broker with a SASL listener, a JMX port and a Jolokia agent.
 fn with_problems(kafka: &Kafka, shared: &Folder, report: &mut Report) {
-    let (release, is_kafka_3) = (kafka.release, kafka.release.starts_with('3'));
+    let release = kafka.release;
+    let is_kafka_3 = kafka.release.starts_with('3');
     let acls = [
         ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
         ("super.users", "User:ANONYMOUS"),
@@ -210,7 +211,8 @@ fn with_problems(kafka: &Kafka, shared: &Folder, report: &mut Report) {
 
 /// Both ports have a password. JMX has TLS from 3.9 on, and with 4.4 also on its registry.
 fn monitoring_options(release: &str, shared: &Folder, jmx: u16, jolokia: u16) -> Result<Vec<String>, String> {
-    let (store, agent) = (shared.join("jmx.p12"), shared.join("jolokia-jvm-1.7.2.jar"));
+    let store = shared.join("jmx.p12");
+    let agent = shared.join("jolokia-jvm-1.7.2.jar");
     if !agent.exists() {
         let line = format!(
             "-genkeypair -keyalg EC -dname CN=jmx -ext san=ip:127.0.0.1 -storepass {SECRET} -keystore"
@@ -301,7 +303,8 @@ fn watch(broker: &Node, users: &[String; 2]) -> Outcome {
         let number = |key: &str| {
             workload.lines().find_map(|it| it.strip_prefix(key)?.parse::<f64>().ok()).unwrap_or(0.0)
         };
-        let (rate, size) = (number("producerRate: "), number("messageSize: "));
+        let rate = number("producerRate: ");
+        let size = number("messageSize: ");
         let is_near = |found: f64, known: f64| (found / known - 1.0).abs() <= 0.1;
         let is_right =
             is_near(rate, RATE) && is_near(size, RECORD_SIZE) && number("partitionsPerTopic: ") == 3.0;

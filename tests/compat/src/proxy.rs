@@ -37,7 +37,8 @@ impl Proxy {
     pub fn start(port: u16, node: SocketAddr, may_be_late: bool) -> Result<Proxy> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
         let address = listener.local_addr()?;
-        let (faults, is_over) = (AtomicU32::new(0), AtomicBool::new(false));
+        let faults = AtomicU32::new(0);
+        let is_over = AtomicBool::new(false);
         let relay = Arc::new(Relay { node, may_be_late, faults, is_over });
         let theirs = Arc::clone(&relay);
         thread::spawn(move || {
@@ -73,7 +74,8 @@ impl Relay {
         let mut node = TcpStream::connect(self.node)?;
         client.set_nodelay(true)?;
         node.set_nodelay(true)?;
-        let (mut responses, mut back) = (node.try_clone()?, client.try_clone()?);
+        let mut responses = node.try_clone()?;
+        let mut back = client.try_clone()?;
         let lost = Arc::new(AtomicI64::new(NONE));
         let is_lost = Arc::clone(&lost);
         let responder = thread::spawn(move || {

@@ -69,13 +69,15 @@ pub fn run(only: &[&str]) -> u32 {
             [("produce", &ours.produced, &kafkas.produced), ("fetch", &ours.fetched, &kafkas.fetched)]
         {
             report.check(&format!("{samples} samples: {what} keeps to the quota"), || {
-                let (ours, kafkas) = (rates(ours), rates(kafkas));
+                let ours = rates(ours);
+                let kafkas = rates(kafkas);
                 let held = if is_each_held { &ours[..] } else { &ours[1..2] };
                 let text = format!("MB/s over 30 s, least, mean, most: {ours:.3?}, Kafka {kafkas:.3?}");
                 verdict(held.iter().all(|rate| HELD.contains(rate)), text)
             });
             report.check(&format!("{samples} samples: {what} is throttled as by Kafka"), || {
-                let (ours, kafkas) = (throttle_times(ours)?, throttle_times(kafkas)?);
+                let ours = throttle_times(ours)?;
+                let kafkas = throttle_times(kafkas)?;
                 // The maximum varies with the batches that happen to be in flight.
                 let is_within = (kafkas[0]..=kafkas[2]).contains(&ours[1]) && ours[2] <= kafkas[2] * 11 / 10;
                 verdict(is_within, format!("ms, least, median, most: {ours:?}, Kafka {kafkas:?}"))
@@ -121,7 +123,8 @@ fn load(host: &Host) -> Result<ClientSamples, Error> {
     let connect = |client_id, count| -> Result<Vec<Connection>, Error> {
         (0..count).map(|_| Connection::connect(host.address(), client_id, Duration::from_secs(60))).collect()
     };
-    let (producers, consumers) = (connect(LIMITED, SHARDS)?, connect(LIMITED, SHARDS)?);
+    let producers = connect(LIMITED, SHARDS)?;
+    let consumers = connect(LIMITED, SHARDS)?;
     let mut others = connect("other", SHARDS)?;
     set_quotas(&mut others[0])?;
     // Warms up the broker. The longest throttle times occur in the first quota window, and a cold JVM is too

@@ -84,7 +84,8 @@ impl Scenario {
         )?;
         let leader = || &cluster[cluster.wait_for("t", "it has a leader", |it| it.leader > 0)[0].leader];
         let end = || eventually("the leader responds", || probe::end_offset(leader().address(), "t"));
-        let (time, folder) = (format!("time={}", now_ms()), cluster[1].folder());
+        let time = format!("time={}", now_ms());
+        let folder = cluster[1].folder();
         let [acked, stop] = ["acked", "stop"].map(|name| format!("{name}={}", folder.join(name).display()));
         let options = [&time, "size=512", &stop, &acked];
         // A full disk also rejects the producer's first batch. A shortage of file descriptors starts later,
@@ -111,7 +112,8 @@ impl Scenario {
         if cluster[1].times_logged(self.message) == 0 {
             return Err(format!("node 1 never logged \"{}\"", self.message));
         }
-        let (stored, epochs) = (end(), producer_epochs(leader()).map_err(|error| error.to_string())?);
+        let stored = end();
+        let epochs = producer_epochs(leader()).map_err(|error| error.to_string())?;
         if stored != sent || epochs != [0] {
             return Err(format!("{sent} records sent, {stored} stored, with the producer epochs {epochs:?}"));
         }

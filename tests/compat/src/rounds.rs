@@ -221,7 +221,9 @@ impl Directory {
         let tail = if self.end == End::Stop { Tail::Whole } else { Tail::MayBeTorn };
         let dumped = dump_dirs(&self.copies, tail, &[traffic::COMPACTED])?;
         let Traffic { steps, compacted, .. } = self.traffic.expect("it has run");
-        let (rows, [there, here], seconds) = (self.rows, self.recoveries, began.elapsed().as_secs());
+        let rows = self.rows;
+        let [there, here] = self.recoveries;
+        let seconds = began.elapsed().as_secs();
         if turns > 1 && (compacted == 0 || self.end == End::Kill && there.min(here) == 0) {
             return Err("no compaction or no recovery was seen, so nothing is shown of it".to_owned());
         }
@@ -233,7 +235,8 @@ impl Directory {
 
     /// Runs one broker from startup to exit.
     fn run_broker(&mut self, side: Broker, number: u32) -> Result<(), String> {
-        let (which, since) = (usize::from(side == Broker::Corelog), SystemTime::now());
+        let which = usize::from(side == Broker::Corelog);
+        let since = SystemTime::now();
         if self.end == End::Kill && number > 0 && self.rng.one_in(if side == Broker::Corelog { 2 } else { 8 })
         {
             let _killed = BrokerProcess::start(side, &self.node, &format!("{number}-killed.log"));
@@ -280,7 +283,8 @@ impl Directory {
             traffic.log_start_is_durable();
         }
 
-        let (data, recoveries) = (self.node.data(), running.recoveries());
+        let data = self.node.data();
+        let recoveries = running.recoveries();
         self.recoveries[which] += recoveries.len();
         if self.end == End::Stop && !(recoveries.is_empty() && data.join(".kafka_cleanshutdown").exists()) {
             return Err(format!("its start or its stop was not clean: {recoveries:#?}"));

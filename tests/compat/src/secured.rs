@@ -79,7 +79,8 @@ fn check_clients(report: &mut Report, cluster: &Cluster) {
     }
     admin("acls --add --allow-principal User:app --operation Read --operation Write --topic t");
     admin("topics --create --topic t --replica-assignment 1:2,2:1 --config min.insync.replicas=2");
-    let (bootstrap, folder) = (cluster[2].external().to_string(), cluster[2].folder());
+    let bootstrap = cluster[2].external().to_string();
+    let folder = cluster[2].folder();
 
     report.check("kafka-clients produces with acks=all to both leaders", || {
         let properties = format!(
@@ -113,7 +114,8 @@ fn check_clients(report: &mut Report, cluster: &Cluster) {
     };
     // Kafka rejects the SCRAM of Debian's librdkafka, so kcat reads only what Corelog leads.
     report.check("both partitions have their records, and librdkafka reads Corelog's", || {
-        let (ends, count) = (admin("get-offsets --topic t"), kcat("app", "1")?.lines().count());
+        let ends = admin("get-offsets --topic t");
+        let count = kcat("app", "1")?.lines().count();
         if ends == "t:0:50\nt:1:50\n" && count == 50 {
             Ok(String::new())
         } else {

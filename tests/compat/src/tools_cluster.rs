@@ -27,7 +27,8 @@ pub fn run(report: &mut Report, kafka: &str, is_recording: bool) {
             eventually("the node serves", || probe::serves(address).then_some(()));
         }
     };
-    let (folder, mut words) = (Folder::new("tools"), vec![("BOOT", cluster[1].address().to_string())]);
+    let folder = Folder::new("tools");
+    let mut words = vec![("BOOT", cluster[1].address().to_string())];
     for (id, (quorum, data)) in (1..).zip([("QUORUM1", "DATA1"), ("QUORUM2", "DATA2"), ("QUORUM3", "DATA3")])
     {
         words.push((quorum, cluster[id].controller().port().to_string()));

@@ -85,7 +85,9 @@ impl Checker {
     fn on_event(&mut self, event: &Event) {
         match event {
             Event::Write { value, partition, producer, transaction } => {
-                let (partition, producer, transaction) = (*partition, *producer, *transaction);
+                let partition = *partition;
+                let producer = *producer;
+                let transaction = *transaction;
                 let nth = self.writes.len();
                 let write = Write { partition, producer, transaction, is_acknowledged: false, nth };
                 assert!(self.writes.insert(*value, write).is_none(), "{value} was given to two records");
@@ -219,7 +221,8 @@ impl Checker {
         let mut next: BTreeMap<(u32, u32), i64> = BTreeMap::new();
         for event in events {
             let Event::Read { reader, partition, records } = event else { continue };
-            let (reader, partition) = (*reader, *partition);
+            let reader = *reader;
+            let partition = *partition;
             for &(offset, _) in records {
                 let at = next.insert((reader, partition), offset + 1);
                 let Some(at) = at else { continue };

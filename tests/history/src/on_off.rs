@@ -136,7 +136,8 @@ pub fn waits(events: &[Event], times_ms: &[u64]) -> Vec<Wait> {
     }
     // When each open wait began, by its waiter, record and reader.
     let mut open: BTreeMap<(Waiter, Value, u32), u64> = BTreeMap::new();
-    let (mut producers, mut waits) = (BTreeMap::new(), Vec::new());
+    let mut producers = BTreeMap::new();
+    let mut waits = Vec::new();
     for (event, &now) in events.iter().zip(times_ms) {
         let mut end = |key: (Waiter, Value, u32)| {
             waits.extend(open.remove(&key).map(|began| Wait { waiter: key.0, during_ms: began..now }));

@@ -121,7 +121,8 @@ pub fn check(limits: Limits, events: &[Event]) -> Vec<Violation> {
     for (record, history) in by_record(limits, events) {
         let deliveries = &history.deliveries;
         for delivery in deliveries {
-            let (member, delivery_count) = (delivery.member, delivery.count);
+            let member = delivery.member;
+            let delivery_count = delivery.count;
             if !(1..=limits.delivery_count_max).contains(&delivery_count) {
                 found.push(Violation::DeliveryCount { record, delivery_count });
             }
@@ -252,7 +253,9 @@ mod tests {
 
     /// The violations of one record under a limit of 3 and locks of 100 ms. A step is `MEMBER VERB [NUMBER]`.
     fn violations(script: &str) -> Vec<Violation> {
-        let (record, mut at_ms, mut leader_epoch) = (RECORD, 0, 0);
+        let record = RECORD;
+        let mut at_ms = 0;
+        let mut leader_epoch = 0;
         let mut events = vec![Event::Written { record }];
         for step in script.split(", ") {
             let words: Vec<&str> = step.split(' ').collect();

@@ -42,7 +42,8 @@ impl SteppedClock {
         self.offset += Duration::from_secs(seconds);
         let file = std::fs::File::options().read(true).write(true).open(self.folder.join("offset"));
         let file = file.expect("a node has started");
-        let (protection, descriptor) = (libc::PROT_READ | libc::PROT_WRITE, file.as_raw_fd());
+        let protection = libc::PROT_READ | libc::PROT_WRITE;
+        let descriptor = file.as_raw_fd();
         // A `write` need not be atomic, and a node that read half of it would see its clock go back.
         // SAFETY: the file has 8 bytes, and its mapping is aligned, checked, and used only before `munmap`.
         unsafe {

@@ -68,10 +68,12 @@ impl Fuse {
     /// Fails without FUSE or without permission to mount.
     pub fn mount(word: &str) -> io::Result<Fuse> {
         let folder = Folder::new(word);
-        let (at, backing) = (folder.join("disk"), folder.join("behind"));
+        let at = folder.join("disk");
+        let backing = folder.join("behind");
         fs::create_dir(&at).and_then(|()| fs::create_dir(&backing))?;
         let device = File::options().read(true).write(true).open("/dev/fuse")?;
-        let (root, fd) = (File::open(backing)?, device.as_raw_fd());
+        let root = File::open(backing)?;
+        let fd = device.as_raw_fd();
         let owner = root.metadata()?;
         let options =
             CString::new(format!("fd={fd},rootmode=40000,user_id={},group_id={}", owner.uid(), owner.gid()))?;
@@ -122,7 +124,8 @@ impl Server {
                 Err(error) if matches!(error.raw_os_error(), Some(libc::EINTR | libc::ENOENT)) => continue,
                 Err(_) => return,
             };
-            let (code, failing) = (u32_at(&request, 4), *failing.lock().expect("the lock is not poisoned"));
+            let code = u32_at(&request, 4);
+            let failing = *failing.lock().expect("the lock is not poisoned");
             let response = match (failing, code) {
                 (_, FORGET | BATCH_FORGET | INTERRUPT) => continue,
                 (Failing::Writes, WRITE) | (Failing::Syncs, FSYNC | FSYNCDIR) | (Failing::Everything, _) => {
@@ -215,7 +218,8 @@ impl Server {
     /// Builds a `fuse_entry_out` with caching disabled.
     fn entry(&mut self, path: &Path) -> io::Result<Vec<u8>> {
         let file = File::options().read(true).write(!path.is_dir()).open(path)?;
-        let (id, attributes) = (file.metadata()?.ino(), attributes(&file)?);
+        let id = file.metadata()?.ino();
+        let attributes = attributes(&file)?;
         self.nodes.insert(id, file);
         Ok([fields(&[id, 0, 0, 0, 0], &[]), attributes].concat())
     }

@@ -140,9 +140,11 @@ impl Drop for Control {
 /// A table-driven CRC-32C, independent of the broker's.
 pub fn crc32c(bytes: &[u8]) -> u32 {
     const TABLE: [u32; 256] = {
-        let (mut table, mut n) = ([0; 256], 0);
+        let mut table = [0; 256];
+        let mut n = 0;
         while n < 256 {
-            let (mut crc, mut bit) = (n as u32, 0);
+            let mut crc = n as u32;
+            let mut bit = 0;
             while bit < 8 {
                 crc = if crc & 1 == 1 { crc >> 1 ^ 0x82F6_3B78 } else { crc >> 1 };
                 bit += 1;

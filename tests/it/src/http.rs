@@ -29,7 +29,8 @@ pub fn decode(text: &str) -> io::Result<Response> {
 
 /// Sends an encoded request and reads until the server closes the connection.
 pub fn send(address: SocketAddr, request: &str, timeout: Duration) -> io::Result<Response> {
-    let (mut stream, mut text) = (TcpStream::connect(address)?, String::new());
+    let mut stream = TcpStream::connect(address)?;
+    let mut text = String::new();
     stream.set_read_timeout(Some(timeout))?;
     stream.write_all(request.as_bytes())?;
     stream.read_to_string(&mut text)?;

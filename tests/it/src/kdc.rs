@@ -19,7 +19,8 @@ impl Kdc {
     /// in CI.
     pub fn start(keytabs: &[(&str, &[&str])]) -> Option<Kdc> {
         let folder = Folder::new("kdc");
-        let ([port], dir) = (free_ports(), folder.path().display());
+        let [port] = free_ports();
+        let dir = folder.path().display();
         let config = folder.file(
             "krb5.conf",
             &format!(

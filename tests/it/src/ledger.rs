@@ -109,7 +109,8 @@ impl Ledger {
         let rng = Rng::new(seed ^ (partition as u64) << 32);
         let since =
             SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("after 1970").as_millis() as i64;
-        let (batches, found) = (Vec::new(), Vec::new());
+        let batches = Vec::new();
+        let found = Vec::new();
         Self {
             topic,
             partition,

@@ -92,7 +92,8 @@ fn segments(dir: &Path) -> Vec<u8> {
 }
 
 fn produce(mut ledger: Ledger, nodes: &[SocketAddr], rounds: &Arc<AtomicU64>, pause: Duration) -> Ledger {
-    let (mut kept, mut requested): (Option<Connection>, usize) = (None, 0);
+    let mut kept: Option<Connection> = None;
+    let mut requested: usize = 0;
     while Arc::strong_count(rounds) > 1 {
         eventually("a round is acknowledged", || {
             let mut connection = kept.take().or_else(|| {

@@ -38,7 +38,9 @@ impl Members {
                 "consumer-groups --reset-offsets --group {group} --topic {TOPIC} --to-earliest --execute"
             ));
         }
-        let (mut counter, mut stopped, mut busy) = (0, 0, 0);
+        let mut counter = 0;
+        let mut stopped = 0;
+        let mut busy = 0;
         eventually("stopped has tasks", || streams_heartbeat(&mut connection, "stopped", &mut stopped));
         streams_heartbeat(&mut connection, "stopped", &mut -1);
         eventually("counter has tasks", || streams_heartbeat(&mut connection, "counter", &mut counter));

@@ -69,6 +69,7 @@ pub fn end_offset_of(address: SocketAddr, topic: &str, partition: i32) -> Option
     let body = call(address, &request, TIME_LIMIT).ok()?;
     // The response ends with the partition's error code, timestamp and offset.
     let row = body.len().checked_sub(18).map(|at| &body[at..])?;
-    let (error, offset) = (&row[..2], row[10..].try_into().ok()?);
+    let error = &row[..2];
+    let offset = row[10..].try_into().ok()?;
     (error == [0, 0]).then_some(i64::from_be_bytes(offset))
 }

@@ -32,7 +32,8 @@ impl Proxy {
     pub fn front(&self, node: i32, port: u16) -> u16 {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
         listener.set_nonblocking(true).expect("a socket option");
-        let (front, faults) = (listener.local_addr().expect("it is bound").port(), Arc::downgrade(&self.0));
+        let front = listener.local_addr().expect("it is bound").port();
+        let faults = Arc::downgrade(&self.0);
         spawn(move || {
             while faults.strong_count() > 0 {
                 let faults = faults.clone();

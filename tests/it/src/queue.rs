@@ -198,15 +198,16 @@ fn written(cluster: &Cluster) -> BTreeSet<Record> {
     let ends = cluster.tool("get-offsets", "--topic t").expect("all partitions have a leader");
     let records = |line: &str| {
         let cells: Vec<&str> = line.split(':').collect();
-        let (partition, end): (u32, i64) =
-            (cells[1].parse().expect("an index"), cells[2].parse().expect("an offset"));
+        let partition: u32 = cells[1].parse().expect("an index");
+        let end: i64 = cells[2].parse().expect("an offset");
         (0..end).map(move |offset| (partition, offset))
     };
     ends.lines().flat_map(records).collect()
 }
 
 pub fn dead_letters(cluster: &Cluster) -> Vec<Record> {
-    let (mut letters, mut next) = (Vec::new(), Offset::ZERO);
+    let mut letters = Vec::new();
+    let mut next = Offset::ZERO;
     loop {
         let fetched = eventually("the dead letters are read", || {
             let leader =
@@ -301,8 +302,8 @@ impl Member {
                     if is_current { epochs[&entry.partition_index] } else { -1 - member as i32 };
                 for range in &entry.acquired_records {
                     for offset in range.first_offset..=range.last_offset {
-                        let (record, delivery_count) =
-                            ((entry.partition_index as u32, offset), range.delivery_count);
+                        let record = (entry.partition_index as u32, offset);
+                        let delivery_count = range.delivery_count;
                         history.record(|at_ms| {
                             [Event::Acquired { member, record, delivery_count, leader_epoch, at_ms }]
                         });

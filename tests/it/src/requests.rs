@@ -10,7 +10,8 @@ pub fn versions(id: i32) -> Vec<u8> {
 
 /// Encodes a zigzag varint.
 pub fn varint(value: i64) -> Vec<u8> {
-    let (mut rest, mut out) = ((value << 1 ^ value >> 63) as u64, Vec::new());
+    let mut rest = (value << 1 ^ value >> 63) as u64;
+    let mut out = Vec::new();
     while rest > 0x7f {
         out.push(rest as u8 | 0x80);
         rest >>= 7;

@@ -21,7 +21,8 @@ impl Scrape {
     }
 
     pub fn parse(text: &str) -> Scrape {
-        let (mut all, mut families) = (Vec::new(), Vec::new());
+        let mut all = Vec::new();
+        let mut families = Vec::new();
         let mut described = None;
         for line in text.lines() {
             if let Some(help) = line.strip_prefix("# HELP ") {

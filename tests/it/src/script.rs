@@ -64,7 +64,8 @@ fn perform(file: &Path, runner: &Runner, timeout: Duration) -> (String, String) 
     for line in expected.lines() {
         if let Some(words) = line.strip_prefix("$ ") {
             actual += &format!("{line}\n");
-            let (input, deadline) = (std::mem::take(&mut input), Instant::now() + timeout);
+            let input = std::mem::take(&mut input);
+            let deadline = Instant::now() + timeout;
             let is_query = words.split(' ').any(|word| matches!(word, "--describe" | "--list"));
             // Nothing is retried after the script's first difference.
             let wanted = expected.strip_prefix(&actual).filter(|_| is_query).map(leading_output);
@@ -133,9 +134,11 @@ fn run(line: &str, input: &str, runner: &Runner) -> String {
 
 /// Replaces `meaning` with `word`, except where a port is part of a longer number.
 pub fn named(line: &str, meaning: &str, word: &str) -> String {
-    let (mut out, mut rest) = (String::new(), line);
+    let mut out = String::new();
+    let mut rest = line;
     while let Some(at) = rest.find(meaning) {
-        let (before, behind) = (&rest[..at], &rest[at + meaning.len()..]);
+        let before = &rest[..at];
+        let behind = &rest[at + meaning.len()..];
         let goes_on = |end: Option<char>, next: Option<char>| {
             [end, next].iter().all(|c| c.is_some_and(|c| c.is_ascii_digit()))
         };
@@ -182,7 +185,8 @@ fn plain(line: &str) -> String {
 
 /// Shows the first differing lines with context.
 pub fn difference(expected: &str, actual: &str) -> String {
-    let (want, have): (Vec<&str>, Vec<&str>) = (expected.lines().collect(), actual.lines().collect());
+    let want: Vec<&str> = expected.lines().collect();
+    let have: Vec<&str> = actual.lines().collect();
     let at = want.iter().zip(&have).take_while(|(a, b)| a == b).count();
     let show = |lines: &[&str]| {
         lines.iter().skip(at.saturating_sub(3)).take(12).map(|l| format!("  {l}\n")).collect::<String>()

@@ -43,7 +43,8 @@ impl SeaweedFs {
             crate::skipped("SeaweedFS (weed) is not installed");
             return None;
         }
-        let (folder, ports) = (Folder::new("seaweedfs"), free_ports());
+        let folder = Folder::new("seaweedfs");
+        let ports = free_ports();
         let credentials = format!(r#"[{{"accessKey":"test","secretKey":"{secret_key}"}}]"#);
         let identity = format!(
             r#"{{"name":"test","credentials":{credentials},"actions":["Admin","Read","Write","List"]}}"#

@@ -201,7 +201,8 @@ impl Tiered {
         assert_eq!(self.offset(EARLIEST), start);
         let kept = || self.ledger.iter().filter(move |(offset, ..)| *offset >= start);
         for read_committed in [false, true] {
-            let (options, mut next) = (FetchOptions { read_committed, ..Default::default() }, start);
+            let options = FetchOptions { read_committed, ..Default::default() };
+            let mut next = start;
             let mut found = Vec::new();
             while self.ledger.last().is_some_and(|(last, ..)| next <= *last) {
                 let fetched = eventually("a fetch returns batches", || {
@@ -236,7 +237,8 @@ impl Tiered {
 
     /// Lowers `retention.bytes` until the oldest segments are gone from the store. Returns the new log start.
     pub fn expire_oldest(&self) -> Offset {
-        let (before, bytes) = (self.offset(EARLIEST), 2 * BATCHES_COUNT as usize * VALUE_BYTES);
+        let before = self.offset(EARLIEST);
+        let bytes = 2 * BATCHES_COUNT as usize * VALUE_BYTES;
         self.configure(&format!("retention.bytes={bytes}"));
         let start = eventually("remote retention deletes segments", || {
             let start = Some(self.offset(EARLIEST)).filter(|start| *start > before)?;

@@ -52,7 +52,8 @@ impl Tmpfs {
 
     /// Mounts an ext4 image on an empty directory instead. It cannot be resized.
     pub(crate) fn ext4(dir: &Path, size_mib: u32) -> Option<Self> {
-        let (image, size) = (dir.with_extension("img"), format!("{size_mib}m"));
+        let image = dir.with_extension("img");
+        let size = format!("{size_mib}m");
         let is_mounted = succeeds(Command::new("mkfs.ext4").args(["-m0", "-b4096"]).arg(&image).arg(size))
             && succeeds(Command::new("mount").args(["-o", "loop"]).arg(&image).arg(dir));
         is_mounted.then(|| Self(dir.to_owned()))
@@ -61,7 +62,8 @@ impl Tmpfs {
     /// Mounts an ext4 image again as after a power cut: without what only the page cache had. No process may
     /// use it.
     pub fn cut_power(&self) {
-        let (image, copy) = (self.0.with_extension("img"), self.0.with_extension("cut"));
+        let image = self.0.with_extension("img");
+        let copy = self.0.with_extension("cut");
         assert!(succeeds(Command::new("cp").arg("--sparse=always").arg(&image).arg(&copy)), "the copy fits");
         assert!(succeeds(Command::new("umount").arg(&self.0)), "it is not in use");
         std::fs::rename(copy, &image).expect("a writable folder");

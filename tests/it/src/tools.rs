@@ -120,7 +120,8 @@ fn is_measured(line: &str) -> bool {
 /// Replaces epoch milliseconds, as in the events of the verifiable clients, with `N`.
 fn without_times(line: &str) -> String {
     const DIGITS: usize = 13;
-    let (mut out, mut rest) = (String::new(), line);
+    let mut out = String::new();
+    let mut rest = line;
     while let Some(at) = rest.find('1') {
         out += &rest[..at];
         rest = &rest[at..];

@@ -58,7 +58,8 @@ pub fn run(address: SocketAddr, plan: &Plan, mut disturb: impl FnMut()) -> Vec<E
     let working = AtomicUsize::new(plan.producers as usize);
     std::thread::scope(|scope| {
         for number in 0..plan.producers {
-            let (log, working) = (&log, &working);
+            let log = &log;
+            let working = &working;
             scope.spawn(move || {
                 // Counts down on a panic too, so that the other threads finish.
                 let _done = Done(working);
@@ -66,7 +67,8 @@ pub fn run(address: SocketAddr, plan: &Plan, mut disturb: impl FnMut()) -> Vec<E
             });
         }
         for reader in 0..2 {
-            let (log, working) = (&log, &working);
+            let log = &log;
+            let working = &working;
             scope.spawn(move || read(address, plan, log, reader, working));
         }
         while working.load(Ordering::Relaxed) > 0 {
@@ -203,7 +205,8 @@ impl<'a> Producer<'a> {
             let response = connection.call(&request, 5)?;
             if let Err(error) = check_code(response.error_code) {
                 // After a lost response the epoch is unknown, so the producer starts afresh.
-                (request.producer_id, request.producer_epoch) = (-1, -1);
+                request.producer_id = -1;
+                request.producer_epoch = -1;
                 return if is_retriable(&error) { Err(error) } else { Ok(None) };
             }
             Ok(Some((ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch))))
@@ -251,7 +254,8 @@ impl<'a> Producer<'a> {
     }
 
     fn write(&mut self, transaction: u32, partition: i32) -> Result<(), Error> {
-        let (value, transaction) = (self.next_value, Some(transaction));
+        let value = self.next_value;
+        let transaction = Some(transaction);
         self.next_value += 1;
         if self.plan.protocol == Protocol::First {
             self.add(partition)?;
@@ -298,7 +302,8 @@ fn value_of(record: &client::FetchedRecord) -> (i64, Value) {
 /// Fetches all partitions in turn while any producer runs.
 fn read(address: SocketAddr, plan: &Plan, log: &Log, reader: u32, working: &AtomicUsize) {
     let options = FetchOptions { read_committed: true, max_wait_ms: 5, ..Default::default() };
-    let (mut next, mut connection) = (vec![Offset(0); plan.partitions as usize], None);
+    let mut next = vec![Offset(0); plan.partitions as usize];
+    let mut connection = None;
     while working.load(Ordering::Relaxed) > 0 {
         for (partition, next) in next.iter_mut().enumerate() {
             let fetched = retry(address, &mut connection, |connection| {
@@ -317,7 +322,9 @@ fn read(address: SocketAddr, plan: &Plan, log: &Log, reader: u32, working: &Atom
 /// Reads a whole partition, waiting for its open transactions to end.
 fn drain(address: SocketAddr, plan: &Plan, partition: i32) -> Vec<(i64, Value)> {
     let options = FetchOptions { read_committed: true, max_wait_ms: 100, ..Default::default() };
-    let (mut next, mut records, mut connection) = (Offset(0), Vec::new(), None);
+    let mut next = Offset(0);
+    let mut records = Vec::new();
+    let mut connection = None;
     let end = Instant::now() + WAIT_MAX;
     loop {
         let fetched = retry(address, &mut connection, |connection| {

@@ -216,7 +216,8 @@ impl Shape {
         system_run: u32,
     ) -> Result<(Identity, bool), LogDirError> {
         let config = self.config();
-        let (mut dirs, mut cluster) = (Vec::new(), None);
+        let mut dirs = Vec::new();
+        let mut cluster = None;
         for path in self.all_dirs() {
             let unreadable = |error| LogDirError::Unreadable(path.clone(), error);
             let found = dir::open_log_dir(disk, &path).map_err(unreadable)?;

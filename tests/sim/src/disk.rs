@@ -511,7 +511,8 @@ impl File for SimFile {
     }
 
     fn allocate(&self, from: u64, len: u64) -> io::Result<()> {
-        let (mut state, end) = (self.disk.state(), (from + len) as usize);
+        let mut state = self.disk.state();
+        let end = (from + len) as usize;
         if !state.fits(self.inode, end) {
             return Err(state.faults.no_room());
         }
@@ -544,7 +545,8 @@ impl Disk for SimDisk {
             (Ok(inode), _) => inode,
             (Err(error), OpenMode::Read | OpenMode::Write) => return Err(error),
             (Err(_), OpenMode::Create | OpenMode::Truncate) => {
-                let (parent, name) = (parent_of(path)?, name_of(path)?);
+                let parent = parent_of(path)?;
+                let name = name_of(path)?;
                 state.dir(parent)?;
                 state.whole_operation(NEW_FILE, path)?;
                 if state.faults.is_full(path) && state.rng.one_in(2) {
@@ -570,7 +572,8 @@ impl Disk for SimDisk {
         if state.stopped {
             return Err(stopped());
         }
-        let (inode, start) = (state.find(path)?, state.start);
+        let inode = state.find(path)?;
+        let start = state.start;
         Ok(Box::new(SimFile { disk: self.clone(), inode, start, path: path.to_owned(), is_direct: true }))
     }
 
@@ -580,7 +583,8 @@ impl Disk for SimDisk {
         state.find(from)?;
         state.whole_operation(6, to)?;
         assert_eq!(from.parent(), to.parent(), "renames stay within a directory");
-        let (old, new) = (name_of(from)?, name_of(to)?);
+        let old = name_of(from)?;
+        let new = name_of(to)?;
         let target = state.find(to).ok();
         if let Some(Inode::Dir(dir)) = target.map(|inode| &*state.inodes[inode])
             && !dir.names.is_empty()

@@ -63,7 +63,8 @@ impl FileNode {
 
     /// Writes bytes without syncing them.
     pub fn write(&mut self, bytes: &[u8], position: usize) {
-        let (len, end) = (self.bytes.len(), position + bytes.len());
+        let len = self.bytes.len();
+        let end = position + bytes.len();
         if bytes.is_empty() {
             return;
         }

@@ -44,7 +44,8 @@ pub fn log_of(files: &Files, topic: &Topic, part: i32) -> LogSeen {
     if topic.limits.trims() {
         let first = files.keys().find(of_partition).and_then(|path| path.file_stem()?.to_str()?.parse().ok());
         seen.start = first.unwrap_or(0);
-        (seen.end, seen.dense_end) = (seen.start, seen.start);
+        seen.end = seen.start;
+        seen.dense_end = seen.start;
     }
     let mut is_dense = true;
     // After corruption a base offset cannot be trusted: it may be zeroed, and no checksum covers it.

@@ -239,7 +239,9 @@ impl Net {
         }
         self.by_id.remove(&(conn.run, conn.core, conn.id));
         let slot = (u64::from(conn.id.0 as u32) + 1) % SLOTS_COUNT;
-        (conn.core, conn.id, conn.is_moving) = (to, ConnId((number as u64) << 32 | slot), true);
+        conn.core = to;
+        conn.id = ConnId((number as u64) << 32 | slot);
+        conn.is_moving = true;
         self.by_id.insert((conn.run, conn.core, conn.id), number);
         true
     }

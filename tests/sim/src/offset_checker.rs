@@ -83,7 +83,9 @@ impl OffsetChecker {
         let topic = topics[cx.rng.below(topics.len() as u64) as usize];
         let part = cx.rng.below(cx.model.topics[topic].parts.len() as u64) as i32;
         let entry = &cx.model.topics[topic].parts[part as usize];
-        let (start, acked_end, losses) = (entry.start, entry.acked_end, entry.losses);
+        let start = entry.start;
+        let acked_end = entry.acked_end;
+        let losses = entry.losses;
         let largest = cx.model.largest_time(topic, part);
         let name = cx.model.topics[topic].name.clone();
         let tag = |query| Tag { topic, part, query, start, acked_end, losses, largest };
@@ -149,8 +151,10 @@ impl OffsetChecker {
     fn offset(cx: &mut Cx<'_>, timestamp: i64, tag: &Tag, row: &ListOffsetsPartitionResponse) {
         let entry = &cx.model.topics[tag.topic];
         let name = format!("{}-{}", entry.name, tag.part);
-        let (trims, stamps) = (entry.limits.trims(), entry.limits.stamps);
-        let (offset, time) = (row.offset, row.timestamp);
+        let trims = entry.limits.trims();
+        let stamps = entry.limits.stamps;
+        let offset = row.offset;
+        let time = row.timestamp;
         match timestamp {
             LATEST => assert!(offset >= tag.acked_end, "{name} ends at {offset}, not at {}", tag.acked_end),
             EARLIEST => {

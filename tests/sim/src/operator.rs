@@ -204,7 +204,8 @@ impl Operator {
 
     /// Stalls a core for a while.
     pub fn freeze(&mut self) {
-        let (core, ms) = (self.rng.below(4) as u16, self.rng.below(700));
+        let core = self.rng.below(4) as u16;
+        let ms = self.rng.below(700);
         let until = self.stage.queue.now() + ms * MS;
         if let Some(node) = &mut self.stage.node {
             node.freeze(core, until);

@@ -225,7 +225,8 @@ impl Producer {
                 Some((id, epoch)) => builder.producer(ProducerId(id), ProducerEpoch(epoch), sequence),
                 None => builder,
             });
-            (batch.size, batch.pid) = (bytes.len(), target.pid);
+            batch.size = bytes.len();
+            batch.pid = target.pid;
             batch.again = std::mem::replace(&mut batch.was_sent, true);
             tag.push((number, batch.ids[0]));
             target.sent += 1;

@@ -130,7 +130,8 @@ impl Queue {
         loop {
             let heap = if self.soon.peek() > self.later.peek() { &mut self.soon } else { &mut self.later };
             let Reverse(item) = *heap.peek()?;
-            let (at, slot) = ((item >> 64) as u64, item as usize % (1 << SLOT_BITS));
+            let at = (item >> 64) as u64;
+            let slot = item as usize % (1 << SLOT_BITS);
             if at > limit {
                 return None;
             }

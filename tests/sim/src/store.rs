@@ -212,13 +212,15 @@ impl Object {
             IndexSource::File { file, len } => read(&file, len),
         };
         let log = read(&copy.log, Some(copy.segment.size_bytes))?;
-        let (offsets, times) = (index(copy.offset_index)?, index(copy.time_index)?);
+        let offsets = index(copy.offset_index)?;
+        let times = index(copy.time_index)?;
         let indexes = [offsets, times, index(copy.producer_snapshot)?, copy.leader_epochs, copy.txn_index];
         Some(Self { segment: copy.segment, log, indexes: Some(indexes) })
     }
 
     fn read(&self, read: &SegmentRead) -> StoreResult {
-        let (mut batches, mut next) = (Vec::new(), self.segment.last.plus(1));
+        let mut batches = Vec::new();
+        let mut next = self.segment.last.plus(1);
         for (header, batch) in self.batches().skip_while(|(header, _)| header.last < read.offset) {
             let is_first = batches.is_empty();
             if header.last >= read.end || (!is_first && batches.len() + batch.len() > read.bytes_max as usize)

@@ -329,7 +329,8 @@ impl World {
     /// Reads the formatted log dirs. Sometimes it first tries a configuration that misses the metadata log,
     /// which must be rejected without changes.
     fn identify(&mut self) -> Result<(Identity, bool), LogDirError> {
-        let (seed, now) = (self.rng.next_u64(), self.stage.queue.clocks());
+        let seed = self.rng.next_u64();
+        let now = self.stage.queue.clocks();
         let Stage { disk, system_run, .. } = &self.stage;
         let unreadable = |error| LogDirError::Unreadable(PathBuf::new(), error);
         self.plan.shape.format(disk, &mut self.rng, now).map_err(unreadable)?;

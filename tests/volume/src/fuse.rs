@@ -45,7 +45,8 @@ enum Response {
 
 /// Mounts the file over `image`. The thread ends when the file is unmounted and closed.
 pub fn spawn(image: &Path, options: Options, shared: Arc<Shared>) -> io::Result<()> {
-    let (image, (sender, mounted)) = (image.to_owned(), mpsc::channel());
+    let image = image.to_owned();
+    let (sender, mounted) = mpsc::channel();
     std::thread::Builder::new().name("volume".to_owned()).spawn(move || {
         let content = sys::allocate(options.size_mib << 20, options.is_preallocated);
         match sys::mount_fuse_for_this_thread(&image) {

@@ -110,7 +110,8 @@ impl Volume {
     /// what the machine lacks.
     pub fn mount(path: &Path, options: Options) -> io::Result<Self> {
         let path = std::path::absolute(path)?;
-        let (image, shared) = (path.with_extension("device"), Arc::default());
+        let image = path.with_extension("device");
+        let shared = Arc::default();
         fs::create_dir(&path)?;
         File::create_new(&image)?;
         fuse::spawn(&image, options, Arc::clone(&shared)).map_err(|error| failed("mounting FUSE", error))?;

@@ -103,7 +103,9 @@ mod tests {
 
     /// Submits operations at once. Returns the milliseconds at which they complete.
     fn complete(limits: Limits, ranges: &[Range<u64>]) -> (Vec<u128>, Usage) {
-        let (start, mut usage, mut times) = (Instant::now(), Usage::default(), Vec::new());
+        let start = Instant::now();
+        let mut usage = Usage::default();
+        let mut times = Vec::new();
         let mut queue = Queue::new(start);
         ranges.iter().for_each(|range| queue.push(start, limits, range.clone(), (), &mut usage));
         while let Some(at) = queue.next_completion() {

@@ -49,7 +49,8 @@ type InFlight = (Instant, Vec<u8>);
 /// without `/dev/net/tun`.
 pub fn run<T: Send>(work: impl FnOnce(&Wan) -> T + Send) -> io::Result<T> {
     let in_namespace = || {
-        let (device, wan) = (device::create_in_new_namespace(NEAR)?, Wan::default());
+        let device = device::create_in_new_namespace(NEAR)?;
+        let wan = Wan::default();
         device::use_tcp_defaults(FAR)?;
         let (sender, receiver) = mpsc::sync_channel(IN_FLIGHT_COUNT_MAX);
         Ok(std::thread::scope(|scope| {
@@ -102,7 +103,8 @@ impl Wan {
 
     fn take_packets(&self, mut device: &File, in_flight: SyncSender<InFlight>) {
         device::raise_priority();
-        let (mut buffer, mut random) = (vec![0; device::PACKET_SIZE_MAX], 0x9e37_79b9_7f4a_7c15_u64);
+        let mut buffer = vec![0; device::PACKET_SIZE_MAX];
+        let mut random = 0x9e37_79b9_7f4a_7c15_u64;
         while !self.is_stopping.load(Relaxed) {
             let Ok(size) = device.read(&mut buffer) else {
                 device::wait_until_readable(device, STOP_INTERVAL_MS);

@@ -156,7 +156,8 @@ fn choose(config: &StaticConfig, named: Option<&str>) -> Result<(Mode, String), 
 }
 
 fn mode_of(config: &StaticConfig, endpoint: &Endpoint) -> Mode {
-    let (name, protocol) = (&endpoint.name, endpoint.protocol);
+    let name = &endpoint.name;
+    let protocol = endpoint.protocol;
     let get = |key: &str| config.originals().get(key).map(|text| text.trim());
     let prefixed = |key: &str| get(&format!("listener.name.{}.{key}", name.to_lowercase()));
     let setting = |key: &str| prefixed(key).or(get(key));

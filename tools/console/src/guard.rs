@@ -91,7 +91,8 @@ mod tests {
 
     #[test]
     fn only_the_two_localhost_addresses_are_admitted_by_default() {
-        let (local, remote) = (Config::default(), Config { allows_remote: true, ..Config::default() });
+        let local = Config::default();
+        let remote = Config { allows_remote: true, ..Config::default() };
         for address in ["127.0.0.1", "::1", "::ffff:127.0.0.1"] {
             assert!(admits(&local, address, "localhost:9404"), "{address}");
         }

@@ -59,7 +59,8 @@ pub fn credentials(form: &Value, offered: &[Mechanism]) -> Result<(String, Props
     } else {
         let module =
             if mechanism == Mechanism::Plain { "plain.PlainLoginModule" } else { "scram.ScramLoginModule" };
-        let (name, password) = (field("username")?, field("password")?);
+        let name = field("username")?;
+        let password = field("password")?;
         (
             name.to_owned(),
             format!("{module} required username={} password={}", quoted(name), quoted(password)),

@@ -173,7 +173,8 @@ impl Console {
     fn route_call(&self, request: &Parts, path: &str, peer: Peer) -> Result<Route, Failure> {
         guard::check_origin(&self.config, &request.headers)?;
         let call = parse(request, path)?;
-        let (session, is_get) = (self.session_of(&request.headers), call.method == Method::Get);
+        let session = self.session_of(&request.headers);
+        let is_get = call.method == Method::Get;
         let is_for_session = call.segments() == ["session"];
         if self.config.has_sign_in() && session.is_none() && !is_for_session {
             return Err(Failure::new(Kind::Unauthenticated, "Sign in first. Your session may have ended."));

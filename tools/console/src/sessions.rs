@@ -144,7 +144,8 @@ mod tests {
 
     #[test]
     fn a_session_ends_when_it_is_idle_or_old() {
-        let (start, mut sessions) = (Instant::now(), Sessions::default());
+        let start = Instant::now();
+        let mut sessions = Sessions::default();
         (0..2).for_each(|number| sessions.insert(session(start, number, "a")));
         assert!(sessions.touch(start + SESSION_IDLE_MAX, &id(0)).is_none());
         let half_hours = (1..100).map(|count| start + Duration::from_secs(1800) * count);
@@ -154,7 +155,8 @@ mod tests {
 
     #[test]
     fn a_user_over_the_session_limit_evicts_no_other_users_session() {
-        let (now, mut sessions) = (Instant::now(), Sessions::default());
+        let now = Instant::now();
+        let mut sessions = Sessions::default();
         sessions.insert(session(now, 0, "other"));
         (1..200).for_each(|number| sessions.insert(session(now, number, "busy")));
         assert!(sessions.0.len() == 1 + USER_SESSIONS_COUNT_MAX && sessions.touch(now, &id(0)).is_some());
@@ -164,7 +166,8 @@ mod tests {
 
     #[test]
     fn ten_failed_sign_ins_block_a_user_for_a_minute_despite_successes_between_them() {
-        let (now, mut attempts) = (Instant::now(), Attempts::default());
+        let now = Instant::now();
+        let mut attempts = Attempts::default();
         let [one, other] = ["a", "b"].map(|name| Account::new([192, 0, 2, 1].into(), name));
         for _ in 0..ACCOUNT_ATTEMPTS_COUNT_MAX {
             assert!(attempts.begin(now, one));
@@ -177,7 +180,8 @@ mod tests {
 
     #[test]
     fn failed_sign_ins_with_many_user_names_block_only_their_client_address() {
-        let (now, mut attempts) = (Instant::now(), Attempts::default());
+        let now = Instant::now();
+        let mut attempts = Attempts::default();
         let mut begin =
             |last, name: u32| attempts.begin(now, Account::new([192, 0, 2, last].into(), &name.to_string()));
         assert_eq!((0..1000).filter(|name| begin(1, *name)).count(), ADDRESS_ATTEMPTS_COUNT_MAX);

@@ -97,7 +97,8 @@ impl Decoded {
     }
 
     fn of_failure(framing: Framing, error: &SchemaError, guess: Option<(Encoding, String)>) -> Self {
-        let (error, schema_error) = (Some(error.to_string()), Some(error.clone()));
+        let schema_error = Some(error.clone());
+        let error = Some(error.to_string());
         Self { framing: Some(framing), content: guess, error, schema_error, ..Self::default() }
     }
 
@@ -173,13 +174,15 @@ impl Detector {
         payload: &[u8],
         primitive: (Encoding, String),
     ) -> Decoded {
-        let (framing, misses) = (Framing { id: id.into(), is_in_header: false }, &self.misses[part as usize]);
+        let framing = Framing { id: id.into(), is_in_header: false };
+        let misses = &self.misses[part as usize];
         let both = |error| Decoded::of_failure(framing, &error, Some(primitive));
         if self.schemas.is_some() && misses.len() == MISSES_MAX && !misses.contains(&id) {
             let cause = format!("Schema {id} was not looked up, because {MISSES_MAX} other ids did not fit.");
             return both(SchemaError::Missing(cause));
         }
-        let (result, misses) = (self.by_schema(part, framing, payload), &mut self.misses[part as usize]);
+        let result = self.by_schema(part, framing, payload);
+        let misses = &mut self.misses[part as usize];
         match &result {
             Ok(_) => misses.clear(),
             Err(SchemaError::Unavailable(_)) => {}
@@ -189,7 +192,8 @@ impl Detector {
     }
 
     fn by_schema(&mut self, part: Part, framing: Framing, payload: &[u8]) -> Result<Decoded, SchemaError> {
-        let (id, unset) = (framing.id, || SchemaError::Missing("No schema registry is configured.".into()));
+        let id = framing.id;
+        let unset = || SchemaError::Missing("No schema registry is configured.".into());
         let schema = self.schemas.as_mut().ok_or_else(unset)?.get(id, &self.subjects[part as usize])?;
         let Reading { json, typed_json, type_name } = schema.read(payload).map_err(|cause| {
             SchemaError::Missing(format!("The bytes do not decode with schema {id}: {cause}."))

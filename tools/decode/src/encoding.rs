@@ -101,7 +101,8 @@ pub fn is_named(full_name: &str, given: &str) -> bool {
 
 /// The only one of several named attempts that fits.
 pub fn only_fit<'a, T>(attempts: impl Iterator<Item = (&'a str, Fit<T>)>) -> Fit<T> {
-    let (mut found, mut misfits) = (None, Vec::new());
+    let mut found = None;
+    let mut misfits = Vec::new();
     for (name, attempt) in attempts {
         match (attempt, &found) {
             (Ok(fit), None) => found = Some((name, fit)),

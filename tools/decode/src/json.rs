@@ -12,8 +12,10 @@ pub fn compact(payload: &[u8]) -> Result<String, Error> {
     }
     let text = std::str::from_utf8(payload).map_err(|_| MALFORMED)?;
     serde_json::from_str::<IgnoredAny>(text).map_err(|_| MALFORMED)?;
-    let (mut out, mut chars) = (String::with_capacity(text.len()), text.chars());
-    let (mut is_in_string, mut depth) = (false, 0);
+    let mut out = String::with_capacity(text.len());
+    let mut chars = text.chars();
+    let mut is_in_string = false;
+    let mut depth = 0;
     while let Some(c) = chars.next() {
         if is_in_string || !c.is_ascii_whitespace() {
             out.push(c);

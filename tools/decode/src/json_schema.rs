@@ -152,7 +152,8 @@ impl<'a> Check<'a> {
         value: &Value,
         effort: &mut Effort,
     ) -> Fit<bool> {
-        let (argument, scoped) = (at.schema, |schema| Scoped { schema, ..at });
+        let argument = at.schema;
+        let scoped = |schema| Scoped { schema, ..at };
         let listed = argument.as_array().map_or(std::slice::from_ref(argument), Vec::as_slice);
         match (keyword, value) {
             ("$ref", _) => match argument.as_str().and_then(|reference| self.resolve(at, reference)) {

@@ -70,14 +70,16 @@ impl Node {
 impl Tokens<'_> {
     fn node(&mut self, depth_left: usize) -> Result<Node, String> {
         if self.skip('{') {
-            let (mut members, depth_left) = (Vec::new(), deeper(depth_left)?);
+            let mut members = Vec::new();
+            let depth_left = deeper(depth_left)?;
             while !self.skip('}') {
                 members.push((self.string()?, self.node(depth_left)?));
             }
             return Ok(Node::Object(members));
         }
         if self.skip('[') {
-            let (mut items, depth_left) = (Vec::new(), deeper(depth_left)?);
+            let mut items = Vec::new();
+            let depth_left = deeper(depth_left)?;
             while !self.skip(']') {
                 items.push(self.node(depth_left)?);
             }

@@ -105,7 +105,9 @@ pub fn duration(text: &str) -> Result<i64, Exception> {
         None => (1, text.strip_prefix('+').unwrap_or(text)),
     };
     let body = body.strip_prefix(['P', 'p']).filter(|body| !body.is_empty()).ok_or_else(wrong)?;
-    let (mut ms, mut number, mut is_time) = (0.0, String::new(), false);
+    let mut ms = 0.0;
+    let mut number = String::new();
+    let mut is_time = false;
     let mut has_comma = false;
     for letter in body.chars() {
         let unit = match (letter.to_ascii_uppercase(), is_time) {

@@ -422,7 +422,8 @@ impl Cluster {
             Ok((nodes.collect(), cluster_id, response.controller_id))
         })?;
         self.nodes = nodes.into_iter().map(|node| (node.id, node)).collect();
-        (self.cluster_id, self.controller) = (cluster_id, controller);
+        self.cluster_id = cluster_id;
+        self.controller = controller;
         Ok(())
     }
 
@@ -573,7 +574,8 @@ fn resolvable(servers: &str, key: &str) -> Result<Vec<String>, Exception> {
         let text = "Failed to create new KafkaAdminClient";
         Exception::new("org.apache.kafka.common.KafkaException", text).because(cause)
     };
-    let (mut addresses, mut is_any_found) = (Vec::new(), false);
+    let mut addresses = Vec::new();
+    let mut is_any_found = false;
     for server in address::list(servers) {
         let address =
             Address::parse(server).ok_or_else(|| failed(format!("Invalid url in {key}: {server}")))?;
@@ -637,7 +639,8 @@ pub(crate) fn is_retriable(error: &Error) -> bool {
 }
 
 fn timed_out(name: &str, tries: u32, cause: Exception) -> Exception {
-    let (now, plural) = (calendar::now(), if tries == 1 { "" } else { "s" });
+    let now = calendar::now();
+    let plural = if tries == 1 { "" } else { "s" };
     let why =
         format!("Call(callName={name}, tries={tries}) timed out at {now} after {tries} attempt{plural}");
     Exception { cause: Some(Box::new(cause)), ..Exception::kafka("Timeout", why) }

@@ -27,7 +27,9 @@ pub fn first(
     let (sender, results) = mpsc::channel();
     let mut failed = Vec::new();
     for server in servers {
-        let (sender, own, client_id) = (sender.clone(), server.clone(), client_id.to_owned());
+        let sender = sender.clone();
+        let own = server.clone();
+        let client_id = client_id.to_owned();
         let security = security.clone();
         // A connection that comes too late is closed with the channel.
         let thread = std::thread::Builder::new().spawn(move || {

@@ -136,7 +136,8 @@ fn decode_wide(
     let mut text = String::new();
     for char in chars.chain(partial) {
         let Some(char) = char else {
-            let (line, bits) = (1 + text.matches('\n').count(), 8 * unit_bytes);
+            let line = 1 + text.matches('\n').count();
+            let bits = 8 * unit_bytes;
             return Err(unreadable(format!(
                 "{path}, line {line}: invalid UTF-{bits}; save the file as UTF-8"
             )));

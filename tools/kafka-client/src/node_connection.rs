@@ -82,9 +82,11 @@ impl NodeConnection {
 }
 
 fn dial(address: String, options: &ConnectOptions<'_>) -> JoinHandle<Result<(Connection, i16), Error>> {
-    let (client_id, timeout, security) =
-        (options.client_id.to_owned(), options.timeout, options.security.clone());
-    let ((buffer, size), (key, version_max)) = (options.buffer, options.api);
+    let client_id = options.client_id.to_owned();
+    let timeout = options.timeout;
+    let security = options.security.clone();
+    let (buffer, size) = options.buffer;
+    let (key, version_max) = options.api;
     std::thread::spawn(move || {
         let mut connection =
             Connection::connect_with(&address, &client_id, timeout.min(CONNECT_TIMEOUT), &security)?;

@@ -105,7 +105,8 @@ fn replace<'a>(
     providers: &HashMap<String, Provider>,
     read: &mut Cache,
 ) -> Result<String, (&'a str, String)> {
-    let (mut out, mut rest) = (String::new(), text);
+    let mut out = String::new();
+    let mut rest = text;
     while let Some(at) = rest.find("${") {
         let (before, variable) = rest.split_at(at);
         out.push_str(before);

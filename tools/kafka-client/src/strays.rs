@@ -339,7 +339,8 @@ mod tests {
     const END: End = End { offset: 10, leader_epoch: 2 };
 
     fn verdict(change: impl FnOnce(&mut Stray, &mut Partition), compared: Verdict) -> Verdict {
-        let (id, name) = (Uuid([1; 16]), format!("t-3.{:032x}-stray", 1));
+        let id = Uuid([1; 16]);
+        let name = format!("t-3.{:032x}-stray", 1);
         let mut stray =
             Stray { broker: 4, log_dir: "/d".into(), name, topic_id: id, size_bytes: 1, end: Some(END) };
         let mut now = Partition {
@@ -408,7 +409,8 @@ mod tests {
     fn check(case: Case, expected: Verdict) {
         let servers = stub::brokers(1, &[0], move |request| leader(request, case));
         let mut cluster = Cluster::new(&servers[0], false, Default::default()).unwrap();
-        let (log_dir, name) = ("/d".into(), "s".into());
+        let log_dir = "/d".into();
+        let name = "s".into();
         let stray = Stray { broker: 0, log_dir, name, topic_id: Uuid::ZERO, size_bytes: 1, end: Some(END) };
         let verdict = stray.compare(&mut cluster, &("t".into(), 0), 0, END);
         assert_eq!(verdict, if expected.is_safe_to_delete() { Ok(expected) } else { Err(expected) });

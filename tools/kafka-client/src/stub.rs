@@ -183,7 +183,8 @@ impl Cluster {
 
     fn metadata(&self) -> cluster::MetadataResponse<'static> {
         let brokers = self.addresses.iter().enumerate().map(|(node, address)| {
-            let (host, port) = (address.ip().to_string().into(), address.port().into());
+            let host = address.ip().to_string().into();
+            let port = address.port().into();
             cluster::MetadataResponseBroker { node_id: node as i32, host, port, ..Default::default() }
         });
         let partitions = self.leaders.iter().enumerate().map(|(index, &leader_id)| {
@@ -195,7 +196,8 @@ impl Cluster {
             partitions: partitions.collect(),
             ..Default::default()
         };
-        let (brokers, topics) = (brokers.collect(), vec![topic]);
+        let brokers = brokers.collect();
+        let topics = vec![topic];
         cluster::MetadataResponse { brokers, topics, controller_id: 0, ..Default::default() }
     }
 }

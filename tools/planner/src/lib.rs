@@ -64,7 +64,8 @@ pub fn plan_first_stage(cluster: &Cluster, goals: &Goals) -> Plan {
     let mut plan = Plan { before: model.loads(false), ..Plan::default() };
     (plan.problems, plan.warnings) = plan_stage(&mut model, goals).into_problems(&model);
     plan.moves = model.finish_stage();
-    (plan.after, plan.elections) = (model.loads(true), model.elections_count());
+    plan.after = model.loads(true);
+    plan.elections = model.elections_count();
     if !plan.moves.is_empty() {
         let left = plan_stage(&mut model, goals).into_problems(&model);
         plan.is_partial = !model.finish_stage().is_empty();
@@ -90,7 +91,8 @@ fn plan_with_work(cluster: &Cluster, goals: &Goals) -> (Plan, u64) {
             break;
         }
     }
-    (plan.after, plan.elections) = (model.loads(true), model.elections_count());
+    plan.after = model.loads(true);
+    plan.elections = model.elections_count();
     plan.warnings.extend(spelling::warnings(cluster, goals, &plan.after));
     (plan, model.work())
 }

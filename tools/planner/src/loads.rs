@@ -53,7 +53,8 @@ impl Model<'_> {
     }
 
     fn final_leader(&self, placement: &Placement) -> Option<usize> {
-        let (now, preferred) = (placement.leading?, placement.slots[placement.leader]);
+        let now = placement.leading?;
+        let preferred = placement.slots[placement.leader];
         if placement.frozen.is_some() {
             Some(now)
         } else if preferred.in_sync && self.nodes[preferred.node].takes_leaders() {

@@ -111,7 +111,8 @@ fn best_move(
             // A replica that is a tiny part of the gap is not worth a move, unless all are that small.
             let size_min = measure.gap(from, to) / (4 * movable[from].len()).max(20) as f64;
             for &replica @ (retained_bytes, partition) in nearest.into_iter().flatten() {
-                let (size, size_bytes) = (retained_bytes as f64, model.placements[partition].size_bytes);
+                let size = retained_bytes as f64;
+                let size_bytes = model.placements[partition].size_bytes;
                 let fits = size_bytes <= free_bytes && disk.fill_with(size_bytes) <= fill_max;
                 let gain = measure.gain(from, -size) + measure.gain(to, size);
                 if size >= size_min && fits && gain > best.map_or(1e-9, |(gain, _)| gain) {

@@ -133,8 +133,10 @@ impl<'a> Model<'a> {
     pub fn new(cluster: &'a Cluster, goals: &Goals) -> Self {
         let nodes = nodes(cluster, goals);
         let tally = || Tally::new(cluster.topics.len(), nodes.len());
-        let (replicas, leaders) = (tally(), tally());
-        let (topics, placements) = (Vec::new(), Vec::new());
+        let replicas = tally();
+        let leaders = tally();
+        let topics = Vec::new();
+        let placements = Vec::new();
         let mut model = Self { nodes, topics, placements, replicas, leaders, work: Cell::new(0) };
         // The order of a Metadata response must not decide between equally good plans.
         let mut topics: Vec<&Topic> = cluster.topics.iter().collect();
@@ -174,7 +176,8 @@ impl<'a> Model<'a> {
     }
 
     pub fn has_space(&self, partition: usize, node: usize, limit: Limit) -> bool {
-        let (placement, disks) = (&self.placements[partition], &self.nodes[node].disks);
+        let placement = &self.placements[partition];
+        let disks = &self.nodes[node].disks;
         match placement.original(node) {
             Some(original) => original.disk.is_none_or(|disk| !disks[disk].relieved),
             None => disks.is_empty() || disks.iter().any(|disk| disk.accepts(placement.size_bytes, limit)),
@@ -183,7 +186,8 @@ impl<'a> Model<'a> {
 
     /// A new replica in the emptiest log dir of `node` that has the space, if there is one.
     pub fn new_slot(&self, partition: usize, node: usize, limit: Limit) -> Slot {
-        let (size_bytes, disks) = (self.placements[partition].size_bytes, &self.nodes[node].disks);
+        let size_bytes = self.placements[partition].size_bytes;
+        let disks = &self.nodes[node].disks;
         let disk = (0..disks.len())
             .filter(|&disk| disks[disk].accepts(size_bytes, limit))
             .min_by_key(|&disk| (disks[disk].percent(), disks[disk].replicas_count));
@@ -332,7 +336,8 @@ impl<'a> Model<'a> {
     ) -> Option<Slot> {
         let index = self.nodes.partition_point(|node| node.id < replica.broker);
         let node = &mut self.nodes[index];
-        let (adding, removing) = (of.adding.contains(&node.id), of.removing.contains(&node.id));
+        let adding = of.adding.contains(&node.id);
+        let removing = of.removing.contains(&node.id);
         let mut disk = node.known_disk(replica.dir).filter(|_| !replica.offline);
         if let Some(disk) = disk.filter(|_| removing || replica.future.is_some()) {
             node.add_bytes(disk, -i128::from(replica.size_bytes), 0);

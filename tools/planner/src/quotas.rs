@@ -66,11 +66,12 @@ fn weights(model: &Model, members: &[usize]) -> Option<Vec<(f64, usize)>> {
 
 /// No broker can have more than one replica of each partition.
 fn shares(weights: &[(f64, usize)], replicas_count: usize, partitions_count: usize) -> Vec<f64> {
-    let (mut count, mut total) =
-        (replicas_count as f64, weights.iter().map(|(weight, _)| weight).sum::<f64>());
+    let mut count = replicas_count as f64;
+    let mut total = weights.iter().map(|(weight, _)| weight).sum::<f64>();
     let share = |&(weight, _): &(f64, usize)| {
         let share = (count * weight / total.max(weight)).min(partitions_count as f64);
-        (count, total) = (count - share, total - weight);
+        count = count - share;
+        total = total - weight;
         share
     };
     weights.iter().map(share).collect()

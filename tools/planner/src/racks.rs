@@ -25,7 +25,8 @@ impl Model<'_> {
 
     /// Whether the replica of `from` may go to the rack of `to`, which is registered.
     pub fn keeps_racks(&self, partition: usize, from: usize, to: usize) -> bool {
-        let (source, target) = (self.nodes[from].rack, self.nodes[to].rack);
+        let source = self.nodes[from].rack;
+        let target = self.nodes[to].rack;
         if source == target || source.is_none() {
             return true;
         }

@@ -44,7 +44,9 @@ impl Findings {
 
 pub(crate) fn mark_dead_brokers(model: &mut Model, goals: &Goals, findings: &mut Findings) {
     let Some(limit_ms) = goals.replace_fenced_after_ms else { return };
-    let (mut fenced, mut racks, mut dead) = (Vec::new(), BTreeSet::new(), Vec::new());
+    let mut fenced = Vec::new();
+    let mut racks = BTreeSet::new();
+    let mut dead = Vec::new();
     let mut live_count = 0;
     for (node, &replicas_count) in model.nodes.iter_mut().zip(model.replicas.of(None)) {
         let BrokerState::Fenced { for_ms } = node.state else {
@@ -179,7 +181,8 @@ pub(crate) fn relieve_disks(model: &mut Model, findings: &mut Findings) {
                 relieve(model, node, disk, replicas, limit);
             }
         }
-        let (broker, disk) = (model.nodes[node].id, &model.nodes[node].disks[disk]);
+        let broker = model.nodes[node].id;
+        let disk = &model.nodes[node].disks[disk];
         if let Some(percent) = disk.percent().filter(|_| disk.excess_bytes(Limit::Max) > 0) {
             findings.add(Problem::DiskStaysFull { broker, path: disk.dir.path.clone(), percent });
         }

@@ -39,7 +39,8 @@ pub(crate) fn warnings(cluster: &Cluster, goals: &Goals, after: &[Load]) -> Vec<
 /// digit, a last letter or a whole word: `rack1`, `eu-west-1a`, `dc-a-1`, `east`.
 fn is_slip(one: &str, other: &str) -> bool {
     let letters = |name: &str| -> Vec<char> { name.to_lowercase().chars().collect() };
-    let (one, other) = (letters(one), letters(other));
+    let one = letters(one);
+    let other = letters(other);
     let bare = |name: &[char]| name.iter().copied().filter(|it| it.is_alphanumeric()).collect::<Vec<_>>();
     let numbers_count = |name: &[char]| name.split(|it| !it.is_numeric()).filter(|it| !it.is_empty()).count();
     if bare(&one) == bare(&other) {

@@ -108,7 +108,8 @@ mod tests {
 
     #[test]
     fn least_recently_used_schema_is_evicted_but_not_by_failures() {
-        let (mut cache, now) = (Cache::default(), Instant::now());
+        let mut cache = Cache::default();
+        let now = Instant::now();
         (1..=4).for_each(|id| cache.insert(key(id), loaded(SIZE_BYTES_MAX / 4), now));
         cache.get(&key(1), now + OUTAGE_BACKOFF);
         cache.insert(key(5), loaded(1), now);
@@ -122,7 +123,8 @@ mod tests {
 
     #[test]
     fn outage_backs_off_all_loads_and_keeps_old_schemas() {
-        let (mut cache, start) = (Cache::default(), Instant::now());
+        let mut cache = Cache::default();
+        let start = Instant::now();
         cache.insert(key(1), loaded(1), start);
         let now = start + REFRESH_AGE;
         assert!(cache.needs_load(&key(1), now));

@@ -66,7 +66,8 @@ impl Endpoint {
             .ok_or_else(|| format!("{prefix}{URL} must be http:// or https:// URLs, separated by commas"))?;
         let client = tls::Settings::of_client(&raw).and_then(|settings| Client::new(&settings));
         let mut client = client.map_err(|cause| format!("{prefix}ssl.* is invalid: {cause}"))?;
-        (client.connect_timeout, client.timeout) = (Duration::from_secs(2), Duration::from_secs(5));
+        client.connect_timeout = Duration::from_secs(2);
+        client.timeout = Duration::from_secs(5);
         // The schema is a JSON string, with escapes.
         client.body_size_max = 2 * decode::SCHEMA_SIZE_MAX;
         client.accepts_unclean_close = true;

@@ -71,7 +71,9 @@ impl SchemaRegistry {
 
     /// An id is unique only within a context of the registry, which `subject` selects.
     pub fn schema(&self, id: SchemaId, subject: &str, timeout: Duration) -> Result<Arc<Schema>, SchemaError> {
-        let (key, mut state, deadline) = (Key::new(id, subject), self.state(), Instant::now() + timeout);
+        let key = Key::new(id, subject);
+        let mut state = self.state();
+        let deadline = Instant::now() + timeout;
         loop {
             let now = Instant::now();
             if now < deadline && state.cache.needs_load(&key, now) {
@@ -93,7 +95,8 @@ impl SchemaRegistry {
     /// It is not cached, because a record must be encoded with a schema that was registered a moment ago.
     fn latest(&self, subject: &str, timeout: Duration) -> Result<Option<i32>, SchemaError> {
         let late = || SchemaError::Unavailable("The schema registry did not respond in time.".into());
-        let (deadline, (sender, response)) = (Instant::now() + timeout, mpsc::channel());
+        let deadline = Instant::now() + timeout;
+        let (sender, response) = mpsc::channel();
         let is_full = |state: &mut State| state.latest_in_flight == LOADS_MAX;
         let waited = self.0.loaded.wait_timeout_while(self.state(), timeout, is_full);
         let mut state = waited.unwrap_or_else(PoisonError::into_inner).0;
@@ -101,7 +104,8 @@ impl SchemaRegistry {
         if timeout.is_zero() || is_full(&mut state) {
             return Err(late());
         }
-        let (registry, subject) = (self.clone(), subject.to_owned());
+        let registry = self.clone();
+        let subject = subject.to_owned();
         spawn(move || {
             let result = fetch::latest(&registry.0.endpoint, &subject);
             registry.state().latest_in_flight -= 1;
@@ -117,7 +121,8 @@ impl SchemaRegistry {
         if state.in_flight.len() == LOADS_MAX || !state.in_flight.insert(key.clone()) {
             return;
         }
-        let (registry, own) = (self.clone(), key.clone());
+        let registry = self.clone();
+        let own = key.clone();
         let load = move || {
             let loaded = fetch::load(&registry.0.endpoint, &own);
             registry.on_loaded(&mut registry.state(), own, loaded);

@@ -11,7 +11,8 @@ const LONG: Duration = Duration::from_secs(60);
 /// Returns the URL and the requests. `respond` maps the number of a request to a status and a body.
 fn serve(respond: impl Fn(usize) -> (u16, String) + Send + 'static) -> (String, Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let (url, (sender, requests)) = (format!("http://{}", listener.local_addr().unwrap()), channel());
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let (sender, requests) = channel();
     std::thread::spawn(move || {
         for (index, mut socket) in listener.incoming().map(Result::unwrap).enumerate() {
             let lines = BufReader::new(&socket).lines().map(Result::unwrap);

@@ -39,8 +39,8 @@ pub fn text(tool: &Tool) -> String {
 
 /// The help of one command of a tool.
 pub(crate) fn command_text(tool: &Tool, command: &Command) -> String {
-    let (own, outer) =
-        (option_rows("Options", command.options), option_rows("Before the command", tool.options));
+    let own = option_rows("Options", command.options);
+    let outer = option_rows("Before the command", tool.options);
     format!("{}\n\nUsage: {}\n{own}{outer}", command.help, synopsis(tool, Some(command)))
 }
 
@@ -138,7 +138,8 @@ fn option_table(options: &[Opt]) -> String {
 }
 
 fn row(title: &str, help: &str) -> String {
-    let (title, help) = (format!("  {title}  "), wrap(help, INDENT));
+    let title = format!("  {title}  ");
+    let help = wrap(help, INDENT);
     if title.len() > INDENT {
         return format!("{}\n{help}", title.trim_end());
     }

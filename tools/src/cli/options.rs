@@ -335,7 +335,8 @@ impl Options {
     pub fn exclude(&self, name: &str, others: &[&str]) -> Result<(), EarlyExit> {
         let clash = others.iter().find(|other| self.has(name) && self.has(other));
         clash.map_or(Ok(()), |other| {
-            let (name, other) = (self.shown(name), self.shown(other));
+            let name = self.shown(name);
+            let other = self.shown(other);
             Err(EarlyExit::Usage(format!("Option \"{name}\" can't be used with option \"{other}\"")))
         })
     }
@@ -375,10 +376,12 @@ pub(crate) fn usage(tool: &'static Tool) -> String {
 
 /// Splits text at the possible line breaks: after spaces, and after a hyphen within a word.
 fn pieces(text: &str) -> Vec<&str> {
-    let (mut pieces, mut start) = (Vec::new(), 0);
+    let mut pieces = Vec::new();
+    let mut start = 0;
     let chars: Vec<(usize, char)> = text.char_indices().collect();
     for pair in chars.windows(2) {
-        let ((_, before), (at, after)) = (pair[0], pair[1]);
+        let (_, before) = pair[0];
+        let (at, after) = pair[1];
         let is_hyphen = before == '-' && after.is_alphabetic() && at - start > 1;
         if (before.is_whitespace() && !after.is_whitespace()) || is_hyphen {
             pieces.push(&text[start..at]);

@@ -56,7 +56,8 @@ impl<W: Write> Progress<W> {
         let line = format!("{WIPE}{percent:3}%  {done} of {} {}", self.total, self.what);
         // The work continues if the terminal has closed.
         let _ = terminal.write_all(line.as_bytes());
-        (self.next_at, self.is_shown) = (now + EVERY, true);
+        self.next_at = now + EVERY;
+        self.is_shown = true;
     }
 }
 

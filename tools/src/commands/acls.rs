@@ -202,7 +202,8 @@ fn wanted(options: &Options, patterns: &[Pattern]) -> Result<Acls, EarlyExit> {
              <Delegation Token ID>",
         );
     }
-    let (produces, consumes) = (options.has("producer"), options.has("consumer"));
+    let produces = options.has("producer");
+    let consumes = options.has("consumer");
     let mut acls = Acls::new();
     for pattern in patterns {
         let mut operations: Vec<AclOperation> =

@@ -68,7 +68,8 @@ pub static TOOL: Tool = Tool {
 };
 
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
-    let (old, new) = (options.value("config"), options.value("command-config"));
+    let old = options.value("config");
+    let new = options.value("command-config");
     if old.is_some() && new.is_some() {
         let class = "net.sourceforge.argparse4j.inf.ArgumentParserException";
         let why = "--config and --command-config cannot be specified together.";
@@ -185,7 +186,8 @@ fn endpoints(
     };
     line("ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE")?;
     for node in &nodes {
-        let (id, port) = (node.broker_id.to_string(), node.port.to_string());
+        let id = node.broker_id.to_string();
+        let port = node.port.to_string();
         let state = if node.is_fenced { "fenced" } else { "unfenced" };
         let kind = if uses_controllers { "controller" } else { "broker" };
         line(&id, &node.host, &port, node.rack.as_deref().unwrap_or("null"), state, kind)?;

@@ -107,7 +107,8 @@ impl<'a> Entities<'a> {
         let given = |table: &[(&'static str, &'static str)]| -> Vec<(&'static str, &'static str)> {
             table.iter().copied().filter(|(flag, _)| options.has(flag)).collect()
         };
-        let (entities, defaults) = (given(&ENTITIES), given(&DEFAULTS));
+        let entities = given(&ENTITIES);
+        let defaults = given(&DEFAULTS);
         let mut types: Vec<&str> = options.values("entity-type").iter().map(String::as_str).collect();
         types.extend(entities.iter().chain(&defaults).map(|(_, kind)| *kind));
         let mut names = options.in_order(&["entity-name", "entity-default"]);
@@ -158,7 +159,8 @@ fn check(options: &Options) -> Result<Entities<'_>, EarlyExit> {
     if !twice.is_empty() {
         return wrong(format!("Duplicate entity type(s) specified: {}", twice.join(",")));
     }
-    let (server, controller) = (options.has("bootstrap-server"), options.has("bootstrap-controller"));
+    let server = options.has("bootstrap-server");
+    let controller = options.has("bootstrap-controller");
     if !server && !controller {
         return wrong("Either --bootstrap-server or --bootstrap-controller must be specified.".to_owned());
     }
@@ -192,8 +194,10 @@ fn check(options: &Options) -> Result<Entities<'_>, EarlyExit> {
 
 fn check_names(options: &Options, entities: &Entities<'_>) -> Result<(), EarlyExit> {
     let wrong = |why: String| Err(Exception::argument(why).into());
-    let (types, names) = (&entities.types, &entities.names);
-    let (has_name, has_default) = (names.iter().any(|n| !n.is_empty()), names.iter().any(|n| n.is_empty()));
+    let types = &entities.types;
+    let names = &entities.names;
+    let has_name = names.iter().any(|n| !n.is_empty());
+    let has_default = names.iter().any(|n| n.is_empty());
     for name in names.iter().filter(|name| !name.is_empty()) {
         if entities.has_type(&["brokers", "broker-loggers"]) && name.parse::<i32>().is_err() {
             return wrong(format!(
@@ -266,7 +270,8 @@ fn process(options: &Options, entities: &Entities<'_>, streams: &mut Streams<'_>
     } else {
         resources::alter(&mut cluster, entities.types[0], entities.names[0], &added, &deleted)?;
     }
-    let (kind, name) = (entities.types[0], entities.names[0]);
+    let kind = entities.types[0];
+    let name = entities.names[0];
     if name.is_empty() {
         writeln!(streams.out, "Completed updating default config for {kind} in the cluster.")?;
     } else {
@@ -302,7 +307,8 @@ fn added(options: &Options) -> Result<BTreeMap<String, String>, Exception> {
 
 /// A separator counts as inside brackets if the next bracket after it is a closing one.
 fn split_outside_brackets(text: &str, at: char) -> Vec<&str> {
-    let (mut parts, mut start) = (Vec::new(), 0);
+    let mut parts = Vec::new();
+    let mut start = 0;
     for (index, letter) in text.match_indices(at) {
         let behind = index + letter.len();
         let bracket = text[behind..].find(['[', ']']).map(|found| text.as_bytes()[behind + found]);

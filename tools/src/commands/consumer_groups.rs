@@ -231,7 +231,8 @@ fn list(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> 
     const STATES: [&str; 7] =
         ["PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty", "Assigning", "Reconciling"];
     const TYPES: [&str; 2] = ["Classic", "Consumer"];
-    let (has_type, has_state) = (options.has("type"), options.has("state"));
+    let has_type = options.has("type");
+    let has_state = options.has("state");
     let chosen = |name: &str, known: &[&str], what: &str, all: &str| {
         let text = options.value(name).unwrap_or_default();
         let parts: Vec<&str> = given::list(text).map(str::trim).filter(|_| !text.is_empty()).collect();
@@ -322,7 +323,8 @@ fn offsets(group: &Described, committed: &Commits, ends: &Offsets) -> Vec<print:
 }
 
 fn delete(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
-    let (mut deleted, mut failed) = (Vec::new(), Vec::new());
+    let mut deleted = Vec::new();
+    let mut failed = Vec::new();
     let ids = chosen(options, cluster)?;
     let mut results = cluster.delete_groups(&ids);
     for (id, result) in ids.iter().filter_map(|id| results.remove_entry(id)) {

@@ -116,8 +116,8 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 }
 
 fn create(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
-    let (renewers, max_lifetime_ms) =
-        (principals(options, "renewer-principal")?, period_ms(options, "max-life-time-period")?);
+    let renewers = principals(options, "renewer-principal")?;
+    let max_lifetime_ms = period_ms(options, "max-life-time-period")?;
     let listed = list(renewers.iter().copied());
     writeln!(
         streams.out,
@@ -158,7 +158,8 @@ fn set_expiry(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_
     let is_renewal = options.has("renew");
     let (action, option) =
         if is_renewal { ("renew", "renew-time-period") } else { ("expire", "expiry-time-period") };
-    let (text, period_ms) = (options.value("hmac").unwrap_or_default(), period_ms(options, option)?);
+    let text = options.value("hmac").unwrap_or_default();
+    let period_ms = period_ms(options, option)?;
     writeln!(
         streams.out,
         "Calling {action} token operation with hmac :{text} , {action}-time-period :{period_ms}"

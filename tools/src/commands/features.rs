@@ -269,7 +269,8 @@ fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>)
         let name = &*feature.name;
         let level = response.finalized_features.iter().find(|known| known.name == feature.name);
         let level = shown(name, level.map_or(0, |known| known.max_version_level));
-        let (min, max) = (shown(name, feature.min_version), shown(name, feature.max_version));
+        let min = shown(name, feature.min_version);
+        let max = shown(name, feature.max_version);
         writeln!(
             streams.out,
             "Feature: {name:40}  SupportedMinVersion: {min:15}  SupportedMaxVersion: {max:15}  FinalizedVersionLevel: \
@@ -306,7 +307,8 @@ fn wanted(options: &Options, streams: &mut Streams<'_>) -> Result<BTreeMap<Strin
         options.values("feature").iter().try_for_each(|name| put((name.clone(), 0)))?;
         return Ok(updates);
     }
-    let (release, metadata) = (options.value("release-version"), options.value("metadata"));
+    let release = options.value("release-version");
+    let metadata = options.value("metadata");
     if let Some(release) = release {
         if metadata.is_some() || options.has("feature") {
             return Err(

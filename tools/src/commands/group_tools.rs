@@ -85,7 +85,8 @@ impl Kind {
             false => options.values("group").to_vec(),
         };
         let listed = BTreeMap::from_iter(listed.iter().map(|group| (&group.id, group)));
-        let (mut results, mut seen) = (Deletions::new(), BTreeSet::new());
+        let mut results = Deletions::new();
+        let mut seen = BTreeSet::new();
         for id in ids {
             let result = match listed.get(&id) {
                 None => Err(missing(&id)),

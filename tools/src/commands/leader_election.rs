@@ -118,7 +118,9 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 }
 
 fn report(kind: &str, results: Results, streams: &mut Streams<'_>) -> Outcome {
-    let (mut done, mut needless, mut wrong) = (Vec::new(), Vec::new(), Vec::new());
+    let mut done = Vec::new();
+    let mut needless = Vec::new();
+    let mut wrong = Vec::new();
     for (name, exception) in results {
         match exception {
             None => done.push(name),

@@ -83,7 +83,9 @@ fn dir(found: &DescribeLogDirsResult<'_>, topics: &[String]) -> String {
         .into_iter()
         .map(|(topic, row)| {
             let name = quoted(&format!("{topic}-{}", row.partition_index));
-            let (size, lag, future) = (row.partition_size, row.offset_lag, row.is_future_key);
+            let size = row.partition_size;
+            let lag = row.offset_lag;
+            let future = row.is_future_key;
             format!("{{\"partition\":{name},\"size\":{size},\"offsetLag\":{lag},\"isFuture\":{future}}}")
         })
         .collect();

@@ -187,7 +187,8 @@ fn status(cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyE
     let voters = &partition.current_voters;
     let leader = voters.iter().find(|voter| voter.replica_id == partition.leader_id).ok_or_else(absent)?;
     let last = voters.iter().min_by_key(|voter| voter.log_end_offset).ok_or_else(absent)?;
-    let (ahead, behind) = (leader.last_caught_up_timestamp, last.last_caught_up_timestamp);
+    let ahead = leader.last_caught_up_timestamp;
+    let behind = last.last_caught_up_timestamp;
     let lag_ms = match () {
         () if std::ptr::eq(leader, last) => 0,
         () if ahead >= 0 && behind >= 0 => ahead - behind,

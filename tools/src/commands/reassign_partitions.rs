@@ -203,7 +203,8 @@ fn list(cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExi
         let part = |what: &str, ids: &[i32]| {
             if ids.is_empty() { String::new() } else { format!(" {what}: {}.", joined(ids)) }
         };
-        let (adding, removing) = (part("adding", adding), part("removing", removing));
+        let adding = part("adding", adding);
+        let removing = part("removing", removing);
         writeln!(streams.out, "{}: replicas: {}.{adding}{removing}", shown(name), joined(replicas))?;
     }
     Ok(())

@@ -254,7 +254,8 @@ fn compare(
             let batch = fetched.batches.get(at).filter(|batch| batch.0 < fetched.high_watermark);
             let Some(&(offset, behind, crc)) = batch else { return Ok(true) };
             let Some((other, expected, expected_crc)) = first else {
-                (first, next) = (Some((replica, offset, crc)), behind);
+                first = Some((replica, offset, crc));
+                next = behind;
                 continue;
             };
             let now = calendar::log_time(calendar::now());

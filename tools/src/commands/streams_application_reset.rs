@@ -206,8 +206,8 @@ fn shown(member: &Member) -> String {
     let partitions = partitions.iter().map(offsets::shown).collect::<Vec<_>>().join(",");
     let or_null = |text: Option<String>| text.unwrap_or_else(|| "null".to_owned());
     let instance = or_null(member.instance_id.clone());
-    let (epoch, upgraded) =
-        (or_null(member.epoch.map(|n| n.to_string())), or_null(member.is_upgraded.map(|is| is.to_string())));
+    let epoch = or_null(member.epoch.map(|n| n.to_string()));
+    let upgraded = or_null(member.is_upgraded.map(|is| is.to_string()));
     format!(
         "(memberId={id}, groupInstanceId={instance}, rackId=null, clientId={client_id}, host={host}, \
          assignment=(topicPartitions={partitions}), targetAssignment=Optional.empty, memberEpoch={epoch}, upgraded={upgraded})"
@@ -220,7 +220,8 @@ fn reset_offsets(
     topics: &[String],
     streams: &mut Streams<'_>,
 ) -> Outcome {
-    let (inputs, between) = (listed(options, "input-topics"), listed(options, "intermediate-topics"));
+    let inputs = listed(options, "input-topics");
+    let between = listed(options, "intermediate-topics");
     if options.has("intermediate-topics") {
         writeln!(
             streams.out,
@@ -260,7 +261,8 @@ fn reset_offsets(
     };
     // A topic in both lists counts as an input topic.
     let between: Vec<String> = between.into_iter().filter(|name| !inputs.contains(name)).collect();
-    let (of_inputs, of_between) = (partitions_of(&inputs)?, partitions_of(&between)?);
+    let of_inputs = partitions_of(&inputs)?;
+    let of_between = partitions_of(&between)?;
     if of_inputs.is_empty() && of_between.is_empty() {
         return Ok(code);
     }
@@ -349,8 +351,8 @@ fn wanted(
     } else {
         return Ok(list_offsets(cluster, partitions, EARLIEST)?);
     };
-    let (starts, ends) =
-        (list_offsets(cluster, partitions, EARLIEST)?, list_offsets(cluster, partitions, LATEST)?);
+    let starts = list_offsets(cluster, partitions, EARLIEST)?;
+    let ends = list_offsets(cluster, partitions, LATEST)?;
     let mut plan = Plan::new();
     for ((name, start), (_, end)) in starts.into_iter().zip(ends) {
         let absent = || Exception::argument(format!("The reset plan has no row for {}-{}", name.0, name.1));
@@ -411,7 +413,8 @@ fn delete_topics(
     let which = if listed(options, "internal-topics").is_empty() { "inferred" } else { "specified" };
     writeln!(streams.out, "Deleting {which} internal topics {}", java::list_text(wanted))?;
     if !options.has("dry-run") {
-        let (results, mut is_whole) = (cluster.delete_each_topic(wanted), true);
+        let results = cluster.delete_each_topic(wanted);
+        let mut is_whole = true;
         for topic in wanted {
             if let Err(exception) = results[topic].clone() {
                 // Kafka's tool also continues with the other topics.

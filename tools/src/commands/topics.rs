@@ -469,7 +469,9 @@ impl Report<'_> {
             return Ok(());
         }
         let id = if topic.id.is_zero() { String::new() } else { format!("\tTopicId: {}", topic.id) };
-        let (name, count, own) = (&topic.name, topic.partitions.len(), own.join(","));
+        let name = &topic.name;
+        let count = topic.partitions.len();
+        let own = own.join(",");
         Ok(writeln!(
             streams.out,
             "Topic: {name}{id}\tPartitionCount: {count}\tReplicationFactor: {factor}\tConfigs: {own}"
@@ -505,10 +507,12 @@ fn print(
         joined(&partition.isr)
     )?;
     if let Some(moved) = moved {
-        let (adding, removing) = (joined(&moved.adding), joined(&moved.removing));
+        let adding = joined(&moved.adding);
+        let removing = joined(&moved.removing);
         write!(streams.out, "\tAdding Replicas: {adding}\tRemoving Replicas: {removing}")?;
     }
     let or_unknown = |ids: &Option<Vec<i32>>| ids.as_ref().map_or_else(|| "N/A".to_owned(), joined);
-    let (elr, last) = (or_unknown(&partition.elr), or_unknown(&partition.last_known_elr));
+    let elr = or_unknown(&partition.elr);
+    let last = or_unknown(&partition.last_known_elr);
     Ok(writeln!(streams.out, "\tElr: {elr}\tLastKnownElr: {last}")?)
 }

@@ -57,7 +57,8 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     };
     writeln!(streams.out, "Undeleted topic {name}.")?;
     let all = |time| (0..count).map(|index| ((name.to_owned(), index), time)).collect::<Vec<_>>();
-    let (starts, ends) = (cluster.offsets(&all(EARLIEST))?, cluster.offsets(&all(LATEST))?);
+    let starts = cluster.offsets(&all(EARLIEST))?;
+    let ends = cluster.offsets(&all(LATEST))?;
     for ((partition, start), end) in starts.into_iter().zip(ends.into_values()) {
         writeln!(
             streams.out,

@@ -23,7 +23,8 @@ pub struct LogPosition {
 impl Client {
     /// `dir` is the directory of [`keys::generate`].
     pub fn new(dir: &Path) -> Result<Client, String> {
-        let (key, trust) = (keys::read(dir, OPERATOR_FILE)?, keys::read(dir, TRUST_FILE)?);
+        let key = keys::read(dir, OPERATOR_FILE)?;
+        let trust = keys::read(dir, TRUST_FILE)?;
         keys::context((OPERATOR_FILE, &key), (TRUST_FILE, &trust)).map(Client)
     }
 

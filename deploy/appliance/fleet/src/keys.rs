@@ -58,7 +58,8 @@ pub fn generate(dir: &Path, year: i32) -> Result<(), String> {
     let issue = |name: &str, hosts: &[&str]| {
         authority.issue(name, hosts).map(|pem| String::from_utf8_lossy(pem.expose()).into_owned())
     };
-    let (operator, node) = (issue("operator", &[])?, issue(NODE_NAME, &[NODE_NAME])?);
+    let operator = issue("operator", &[])?;
+    let node = issue(NODE_NAME, &[NODE_NAME])?;
     let signing = SigningKey(Ed25519KeyPair::generate().map_err(|_| "no signing key can be generated")?);
     let der = STANDARD.encode(signing.0.to_pkcs8v1().map_err(|_| "the signing key cannot be encoded")?);
     let continued = |pem: &str| pem.trim().replace('\n', " \\\n  ");

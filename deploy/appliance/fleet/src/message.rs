@@ -136,7 +136,9 @@ impl Request {
         if array(from)? != MAGIC {
             return Err(io::Error::other("this port serves only `corelog appliance`"));
         }
-        let ([code], argument, body_size) = (array(from)?, number(from)?, number(from)?);
+        let [code] = array(from)?;
+        let argument = number(from)?;
+        let body_size = number(from)?;
         let command = match code {
             1 => Command::Status,
             2 => Command::Logs { since: argument },
@@ -186,7 +188,8 @@ pub fn write_response(response: &Response, to: &mut impl Write) -> io::Result<()
 }
 
 pub fn read_response(from: &mut impl Read) -> io::Result<Response> {
-    let ([code], size) = (array(from)?, number(from)?);
+    let [code] = array(from)?;
+    let size = number(from)?;
     if size > RESPONSE_SIZE_MAX {
         return Err(io::Error::other("the response is too large"));
     }

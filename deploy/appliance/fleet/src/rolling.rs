@@ -226,7 +226,8 @@ impl Rollout<'_> {
     }
 
     pub(crate) fn wait(&self, node: &str, mut poll: impl FnMut() -> Progress) -> Result<(), String> {
-        let (start, mut reported) = (Instant::now(), String::new());
+        let start = Instant::now();
+        let mut reported = String::new();
         loop {
             match poll() {
                 Progress::Done => return Ok(()),

@@ -88,7 +88,8 @@ impl Update {
         let manifest = Manifest::read(file)?;
         let mut at = manifest.end;
         for (sum, name) in &manifest.members {
-            let (start, end) = (at + BLOCK, at + BLOCK + member_size(file, at, name)?);
+            let start = at + BLOCK;
+            let end = at + BLOCK + member_size(file, at, name)?;
             at = end.next_multiple_of(BLOCK);
             if at + 2 * BLOCK > SIZE_MAX {
                 return Err("it is larger than a slot".into());

@@ -64,7 +64,8 @@ fn parse(slot: &[u8]) -> Option<(u64, String)> {
     let [MAGIC, sequence, size, sum] = str::from_utf8(head).ok()?.split(' ').collect::<Vec<_>>()[..] else {
         return None;
     };
-    let (sequence, size): (u64, usize) = (sequence.parse().ok()?, size.parse().ok()?);
+    let sequence: u64 = sequence.parse().ok()?;
+    let size: usize = size.parse().ok()?;
     let text = str::from_utf8(rest[1..].get(..size)?).ok()?;
     (checksum(sequence, text) == sum).then(|| (sequence, text.into()))
 }

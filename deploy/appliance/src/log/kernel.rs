@@ -10,7 +10,8 @@ pub fn follow() {
 }
 
 fn copy() -> io::Result<()> {
-    let (mut device, mut buffer) = (File::open("/dev/kmsg")?, [0; 8192]);
+    let mut device = File::open("/dev/kmsg")?;
+    let mut buffer = [0; 8192];
     loop {
         let message = match device.read(&mut buffer) {
             Ok(0) => return Ok(()),
@@ -29,7 +30,8 @@ fn copy() -> io::Result<()> {
 fn parse(record: &str) -> Option<(u8, String)> {
     let (header, text) = record.lines().next()?.split_once(';')?;
     let mut numbers = header.split(',').map_while(|field| field.parse::<u64>().ok());
-    let (priority, micros) = (numbers.next()?, numbers.nth(1)?);
+    let priority = numbers.next()?;
+    let micros = numbers.nth(1)?;
     Some(((priority & 7) as u8, format!("kernel: [{}.{:06}] {text}", micros / 1_000_000, micros % 1_000_000)))
 }
 

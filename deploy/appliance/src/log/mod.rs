@@ -70,7 +70,8 @@ pub fn hide_secrets(entries: &[Entry]) {
 
 /// The newest lines that have at most this size together.
 fn tail(size_bytes_max: usize) -> Vec<String> {
-    let (log, mut size_bytes) = (lock(), 0);
+    let log = lock();
+    let mut size_bytes = 0;
     let fits = |record: &&Record| {
         size_bytes += record.text.len() + 1;
         size_bytes <= size_bytes_max

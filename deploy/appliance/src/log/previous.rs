@@ -167,20 +167,23 @@ fn explain(previous: Option<&Saved>, panic: Option<String>) -> Option<String> {
 }
 
 fn keep_saving() {
-    let (mut budget, mut next) = (Budget { writes: BURST, refilled: Instant::now() }, 0);
+    let mut budget = Budget { writes: BURST, refilled: Instant::now() };
+    let mut next = 0;
     let mut has_changed = false;
     loop {
         let mut writer = lock(&WRITER);
         let Some(open) = writer.as_mut() else { return };
         has_changed |= open.update_cause();
         let log = super::lock();
-        let (worst, end) = (log.since(next).map(|(_, record)| record.priority & 7).min(), log.end());
+        let worst = log.since(next).map(|(_, record)| record.priority & 7).min();
+        let end = log.end();
         drop(log);
         let is_urgent = has_changed || worst.is_some_and(|severity| severity <= 4);
         let is_due = has_changed || worst.is_some() || write_error().is_some();
         if is_due && budget.spend(Instant::now(), is_urgent) {
             open.save(false);
-            (next, has_changed) = (end, false);
+            next = end;
+            has_changed = false;
         }
         drop(writer);
         std::thread::sleep(INTERVAL);
@@ -228,7 +231,8 @@ impl Writer {
             if let Some(previous) = state.previous.as_ref().filter(|_| !rollbacks.is_empty()) {
                 saved.lines = [&previous.lines[..], &state.panic].concat();
             }
-            (saved.cause, saved.rollbacks) = (None, rollbacks);
+            saved.cause = None;
+            saved.rollbacks = rollbacks;
         }
         state.writing_since = Some(Instant::now());
         drop(state);
@@ -248,7 +252,8 @@ impl Budget {
     fn spend(&mut self, now: Instant, is_urgent: bool) -> bool {
         let earned = ((now - self.refilled).as_secs() / REFILL_INTERVAL.as_secs()).min(BURST.into()) as u32;
         if earned > 0 {
-            (self.writes, self.refilled) = (BURST.min(self.writes + earned), now);
+            self.writes = BURST.min(self.writes + earned);
+            self.refilled = now;
         }
         let may_write = earned > 0 || self.writes > if is_urgent { 0 } else { BURST / 2 };
         self.writes -= u32::from(may_write);
@@ -318,8 +323,8 @@ mod tests {
 
     #[test]
     fn saved_log_of_0_3_0_is_read_from_its_place_on_the_boot_disk() {
-        let (folder, slot) =
-            (it::folder::Folder::new("appliance"), include_str!("../../tests/data/0.3.0/saved-log"));
+        let folder = it::folder::Folder::new("appliance");
+        let slot = include_str!("../../tests/data/0.3.0/saved-log");
         let partition = "g".repeat(990 * 512) + slot + &"\0".repeat((512 << 10) - slot.len());
         let text = Area::open(folder.file("bios", &partition)).unwrap().1.unwrap();
         let expected = Saved {

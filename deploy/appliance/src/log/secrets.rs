@@ -41,7 +41,8 @@ impl Secrets {
             }));
         }
         spans.sort_unstable();
-        let (mut redacted, mut position) = (String::new(), 0);
+        let mut redacted = String::new();
+        let mut position = 0;
         for (start, end) in spans {
             if start >= position {
                 redacted.extend([&text[position..start], "[hidden]"]);
@@ -53,7 +54,8 @@ impl Secrets {
 }
 
 fn find(Entry { key, value, .. }: &Entry) -> Vec<&str> {
-    let (value, mut found) = (value.trim(), Vec::new());
+    let value = value.trim();
+    let mut found = Vec::new();
     let is_secret = keys::broker_key(key).map_or_else(|| is_secret_name(key), |key| key.is_secret());
     if is_secret && !value.starts_with("/boot/") {
         found.extend([value, value.trim_matches(['"', '\'', ';'])]);

@@ -47,7 +47,8 @@ pub fn send_to(server: Option<Server>) {
 
 /// Waits up to two seconds for the lines that have not been sent.
 pub fn flush() {
-    let (end, deadline) = (super::lock().end(), Instant::now() + Duration::from_secs(2));
+    let end = super::lock().end();
+    let deadline = Instant::now() + Duration::from_secs(2);
     while configured().is_some() && NEXT.load(Ordering::Relaxed) < end && Instant::now() < deadline {
         std::thread::sleep(IDLE);
     }
@@ -132,7 +133,8 @@ fn run() {
 fn forward(server: &Server, is_failing: &mut bool) -> io::Result<()> {
     let addresses = network::current();
     let is_current = || configured().as_ref() == Some(server) && network::current() == addresses;
-    let (mut connection, opened) = (server.connect()?, Instant::now());
+    let mut connection = server.connect()?;
+    let opened = Instant::now();
     while opened.elapsed() < CONNECTION_AGE_MAX && is_current() {
         let (records, next) = batch(&super::lock(), NEXT.load(Ordering::Relaxed));
         if records.is_empty() {
@@ -214,7 +216,8 @@ mod tests {
     fn closed_tcp_connection_fails_before_a_line_is_lost() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let server = Server::parse(&format!("tcp://{}", listener.local_addr().unwrap())).unwrap();
-        let (mut connection, mut received) = (server.connect().unwrap(), [0; 4]);
+        let mut connection = server.connect().unwrap();
+        let mut received = [0; 4];
         connection.send(&["a".into(), "b".into()]).unwrap();
         listener.accept().unwrap().0.read_exact(&mut received).unwrap();
         assert_eq!(&received, b"a\nb\n");

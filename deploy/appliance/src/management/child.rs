@@ -51,9 +51,11 @@ pub fn run(command: Command) -> Result<Vec<u8>, String> {
 
 /// Ends the command at a timeout or a shutdown.
 pub fn output(mut command: Command) -> Result<(ExitStatus, Vec<u8>, Vec<u8>), String> {
-    let (out, err) = (os::memory_file()?, os::memory_file()?);
+    let out = os::memory_file()?;
+    let err = os::memory_file()?;
     command.stdout(out.try_clone().context("dup")?).stderr(err.try_clone().context("dup")?);
-    let (mut child, start) = (command.spawn().context("cannot start a process")?, Instant::now());
+    let mut child = command.spawn().context("cannot start a process")?;
+    let start = Instant::now();
     let status = loop {
         if let Some(status) = child.try_wait().context("wait")? {
             break status;
@@ -91,7 +93,8 @@ pub fn perform(task: &str) -> Result<(), String> {
             fleet::server::run(&listener, &context, SOCKET.as_ref())
         }
         (FETCH, urls) => {
-            let (text, mut out) = (fetch(&https(key, url_trust)?, urls)?, io::stdout());
+            let text = fetch(&https(key, url_trust)?, urls)?;
+            let mut out = io::stdout();
             out.write_all(&text).and_then(|()| out.flush()).context("standard output")
         }
         _ if trust.is_empty() => https(key, url_trust).map(drop),
@@ -112,7 +115,8 @@ pub fn https(key: &str, trust: &str) -> Result<Client, String> {
     let rename =
         |it: String| it.replace("ssl.keystore.key", KEY).replace("ssl.truststore.certificates", URL_TRUST);
     let mut client = Client::new(&keys::settings(key, trust)?).map_err(rename)?;
-    (client.body_size_max, client.timeout) = (CONFIG_SIZE_MAX as usize, Duration::from_secs(30));
+    client.body_size_max = CONFIG_SIZE_MAX as usize;
+    client.timeout = Duration::from_secs(30);
     Ok(client)
 }
 

@@ -61,7 +61,8 @@ struct Startup<'a> {
 /// the management port are started.
 pub fn start(store: &Arc<Store>, drivers: &mut Drivers) -> Result<Option<Config>, String> {
     let was_applied = store.state().applied.is_some();
-    let (loader_settings, command_line) = (os::read(kernel::block_path()), os::read("/proc/cmdline"));
+    let loader_settings = os::read(kernel::block_path());
+    let command_line = os::read("/proc/cmdline");
     let Some(local) = local_config(store, &loader_settings, &command_line)? else {
         let config = Config::read(&store.paths.config_dir)?;
         config.kernel.apply();
@@ -159,7 +160,9 @@ pub fn awaits_operator() -> bool {
 /// `state` is a value of [`fleet::message::Status::broker`].
 pub fn set_broker(state: &'static str, has_quorum_leader: Option<bool>, error: String) {
     let Some(mut facts) = NODE.get().map(|node| lock(&node.facts)) else { return };
-    (facts.broker, facts.has_quorum_leader, facts.error) = (state, has_quorum_leader, error);
+    facts.broker = state;
+    facts.has_quorum_leader = has_quorum_leader;
+    facts.error = error;
     facts.was_broker_ready |= state == READY;
 }
 
@@ -223,7 +226,8 @@ impl Uplink for Startup<'_> {
     }
 
     fn fetch(&mut self, config: &Config) -> Result<Vec<u8>, String> {
-        let (settings, start) = (&config.management, Instant::now());
+        let settings = &config.management;
+        let start = Instant::now();
         let attempt = || {
             network::current().main().ok_or("the network is not up")?;
             let serial = os::read("/sys/class/dmi/id/product_serial");
@@ -251,7 +255,8 @@ impl Uplink for Startup<'_> {
     }
 
     fn back_off(&mut self, cause: &str) -> bool {
-        let (macs, serial) = (network::macs().join(", "), os::read("/sys/class/dmi/id/product_serial"));
+        let macs = network::macs().join(", ");
+        let serial = os::read("/sys/class/dmi/id/product_serial");
         self.report(&format!("{cause}\nretrying; MAC addresses [{macs}], serial number [{serial}]"));
         let start = Instant::now();
         while start.elapsed() < BACKOFF && power::requested().is_none() {
@@ -328,7 +333,8 @@ fn limit_restart(node: &Node) {
     if !wait_for_restart() {
         return;
     }
-    let (start, Facts { restarts_count, settings, .. }) = (Instant::now(), lock(&node.facts).clone());
+    let start = Instant::now();
+    let Facts { restarts_count, settings, .. } = lock(&node.facts).clone();
     while node.is_config_on_trial() && lock(&node.facts).restarts_count == restarts_count {
         if start.elapsed() > settings.timeout {
             let seconds = settings.timeout.as_secs();

@@ -264,7 +264,8 @@ impl Node {
         }
         self.store.save(|state| {
             state.finish_install();
-            (state.is_trial_remote, state.is_trial_shared) = (true, trial == Trial::Shared);
+            state.is_trial_remote = true;
+            state.is_trial_shared = trial == Trial::Shared;
             state.returned = state.next.filter(|_| is_rollback).or(state.returned);
         })?;
         Ok(format!("rebooting to try {}", manifest.version))

@@ -64,8 +64,10 @@ impl Node {
         let (config, _) = self.load(&text)?;
         self.use_config(&config);
         let mut facts = lock(&self.facts);
-        (facts.config_id, facts.restart) = (fleet::id_of(&text), None);
-        (facts.broker, facts.has_quorum_leader) = (DOWN, None);
+        facts.config_id = fleet::id_of(&text);
+        facts.restart = None;
+        facts.broker = DOWN;
+        facts.has_quorum_leader = None;
         facts.restarts_count += 1;
         Ok(config)
     }

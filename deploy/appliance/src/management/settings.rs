@@ -30,7 +30,8 @@ pub struct Settings {
 impl Default for Settings {
     fn default() -> Settings {
         let (trust, key, public_keys, url, url_trust) = Default::default();
-        let (listener, timeout) = (format!(":{}", fleet::DEFAULT_PORT), Duration::from_secs(600));
+        let listener = format!(":{}", fleet::DEFAULT_PORT);
+        let timeout = Duration::from_secs(600);
         Settings { trust, key, listener, public_keys, url, url_trust, timeout }
     }
 }

@@ -149,7 +149,8 @@ fn try_out(
 
 /// The key by which `new` trusts other operators or other updates than `good`.
 fn changed_authority(good: &Config, new: &Config) -> Option<&'static str> {
-    let (good, new) = (&good.management, &new.management);
+    let good = &good.management;
+    let new = &new.management;
     (good.trust != new.trust)
         .then_some(TRUST)
         .or((good.public_keys != new.public_keys).then_some(PUBLIC_KEYS))
@@ -171,8 +172,10 @@ fn from_server(local: &[u8], fetched: &[u8]) -> Result<Vec<Entry>, String> {
 /// The fetched keys keep their line numbers, so that errors point into the server's file. Privileged ones,
 /// which a config that an earlier release has kept may have, are left out.
 pub fn merge(local: &[u8], fetched: &[u8]) -> Result<Config, String> {
-    let (fetched, local) = (from_server(local, fetched)?, properties::parse(local).context(FILE)?);
-    let (mut text, mut number) = (String::new(), 1);
+    let fetched = from_server(local, fetched)?;
+    let local = properties::parse(local).context(FILE)?;
+    let mut text = String::new();
+    let mut number = 1;
     for Entry { key, value, line } in fetched.iter().filter(|entry| !fetched::is_privileged(entry)) {
         text += &"\n".repeat(line.saturating_sub(number) as usize);
         text += &properties::line(key, value);

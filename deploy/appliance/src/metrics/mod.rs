@@ -79,7 +79,8 @@ fn wear(device: &str, health: &Health, metrics: &mut Metrics) {
 }
 
 fn file_system(Mount { uuid, device, space }: &Mount, metrics: &mut Metrics) {
-    let (device, dir) = (format!("/dev/{device}"), format!("{DATA}/{uuid}"));
+    let device = format!("/dev/{device}");
+    let dir = format!("{DATA}/{uuid}");
     let labels = [("device", device.as_str()), ("fstype", "xfs"), ("mountpoint", &dir)];
     metrics.add("node_filesystem_device_error", &labels, space.is_err().into());
     let Ok(space) = space else { return };

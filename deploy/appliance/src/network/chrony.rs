@@ -42,7 +42,8 @@ impl Chrony {
     }
 
     fn start(&mut self) -> Result<(), String> {
-        (self.process, self.started) = (None, Some(Instant::now()));
+        self.process = None;
+        self.started = Some(Instant::now());
         self.starts_count += 1;
         let _ = std::fs::remove_file("/run/chronyd.pid");
         let mut text = String::from(

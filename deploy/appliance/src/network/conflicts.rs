@@ -231,10 +231,12 @@ mod tests {
     fn copy_behind_a_blocking_port_or_a_bond_without_a_partner_yields_once_it_is_connected() {
         for (link, seconds) in [(Link::Up, 30), (Link::Up, 50), (Link::WithoutPartner, 3_600)] {
             let mut lan = with_live_broker();
-            (lan.links[1], lan.forwards) = (link, false);
+            lan.links[1] = link;
+            lan.forwards = false;
             lan.run(seconds);
             assert_eq!(lan.users(), [true; 2]);
-            (lan.links[1], lan.forwards) = (Link::Up, true);
+            lan.links[1] = Link::Up;
+            lan.forwards = true;
             lan.run(1);
             assert_eq!((lan.users(), lan.conflicts()), ([true, false], [false, true]), "{link:?}");
         }

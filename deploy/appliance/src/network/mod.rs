@@ -145,7 +145,8 @@ fn lock() -> MutexGuard<'static, Shared> {
 }
 
 fn run() {
-    let (mut monitor, mut wanted) = (Monitor::default(), None);
+    let mut monitor = Monitor::default();
+    let mut wanted = None;
     loop {
         let pending = lock().pending.take();
         if pending.is_some() {

@@ -313,8 +313,8 @@ mod tests {
             mac: format!("aa:0{at}"),
             index: *index,
         };
-        let (settings, ports) =
-            (parse(keys).unwrap(), cards.iter().enumerate().map(port).collect::<Vec<_>>());
+        let settings = parse(keys).unwrap();
+        let ports = cards.iter().enumerate().map(port).collect::<Vec<_>>();
         let mut attachments = attach(&settings, &ports, None);
         attachments[0].lease = lease;
         steps(&settings, &attachments, &[])
@@ -331,7 +331,8 @@ mod tests {
     #[test]
     fn late_card_joins_its_bond_and_changes_nothing_else() {
         let keys = "interface=AA-01,eth0;bond=lacp;vlan=7;address=192.0.2.7/24;b.vlan=8";
-        let (one, two) = (plan(keys, &[2], None), plan(keys, &[2, 3], None));
+        let one = plan(keys, &[2], None);
+        let two = plan(keys, &[2, 3], None);
         assert_eq!(added(&one, &two), ["disable_ipv6=1", "slaves=+eth1"]);
         assert!(added(&two, &one).is_empty());
     }

@@ -90,7 +90,8 @@ impl Link {
 }
 
 fn neighbours(config: &Config) -> Vec<IpAddr> {
-    let (settings, main) = (&config.network, &config.network.networks[0]);
+    let settings = &config.network;
+    let main = &config.network.networks[0];
     let Method::Static(own) = main.ipv4 else { return Vec::new() };
     let quorum =
         ["controller.quorum.voters", "controller.quorum.bootstrap.servers"].map(|key| config.get(key));

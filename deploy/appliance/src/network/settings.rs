@@ -108,7 +108,8 @@ impl Settings {
         let main = self.networks[0].clone();
         for network in &mut self.networks[1..] {
             if network.ports.is_empty() && network.bond.is_none() && network.vlan.is_some() {
-                (network.ports, network.bond) = (main.ports.clone(), main.bond);
+                network.ports = main.ports.clone();
+                network.bond = main.bond;
             }
         }
         for network in &self.networks {

@@ -127,8 +127,11 @@ fn exchange(server: SocketAddr) -> Option<Result<Sample, Failure>> {
     packet[40..].copy_from_slice(&nonce);
     let sent = Instant::now();
     socket.send(&packet).ok()?;
-    let (size, at) = (socket.recv(&mut packet).ok()?, Instant::now());
-    let (leap, mode, stratum) = (packet[0] >> 6, packet[0] & 7, packet[1]);
+    let size = socket.recv(&mut packet).ok()?;
+    let at = Instant::now();
+    let leap = packet[0] >> 6;
+    let mode = packet[0] & 7;
+    let stratum = packet[1];
     let is_response = size == packet.len() && mode == SERVER_MODE && packet[24..32] == nonce;
     match (stratum, &packet[12..16]) {
         (0, b"DENY" | b"RSTR") if is_response => return Some(Err(Failure::Denied)),
@@ -211,7 +214,8 @@ mod tests {
 
     #[test]
     fn each_rate_kiss_doubles_the_interval_and_each_sample_halves_it() {
-        let (server, start) = (serve_kisses(&["RATE", "RATE", "", "DENY"]), Instant::now());
+        let server = serve_kisses(&["RATE", "RATE", "", "DENY"]);
+        let start = Instant::now();
         let limited = Some(Failure::RateLimited);
         for (seconds, expected) in [
             (0, limited),

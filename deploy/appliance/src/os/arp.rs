@@ -45,7 +45,8 @@ impl Socket {
             sll_halen: 6,
             sll_addr: [0xff; 8],
         };
-        let (level, option) = (libc::SOL_SOCKET, libc::SO_ATTACH_FILTER);
+        let level = libc::SOL_SOCKET;
+        let option = libc::SO_ATTACH_FILTER;
         // SAFETY: the kernel reads the given sizes and `steps`, all of which outlive the calls.
         unsafe {
             let size = size_of_val(&program) as libc::socklen_t;
@@ -64,8 +65,8 @@ impl Socket {
     pub fn request(&self, own: Mac, sender: Ipv4Addr) {
         let packet =
             [&HEADER[..], &REQUEST, &own, &sender.octets(), &[0; 6], &self.address.octets()].concat();
-        let (to, size) =
-            ((&raw const self.broadcast).cast(), size_of_val(&self.broadcast) as libc::socklen_t);
+        let to = (&raw const self.broadcast).cast();
+        let size = size_of_val(&self.broadcast) as libc::socklen_t;
         // SAFETY: the kernel reads the given sizes of `packet` and `broadcast`.
         unsafe { libc::sendto(self.file.as_raw_fd(), packet.as_ptr().cast(), packet.len(), 0, to, size) };
     }

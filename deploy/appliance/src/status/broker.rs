@@ -219,7 +219,8 @@ mod tests {
         broker.on_report("offline-dir /data/ab/log\nstuck-dir /data/cd/log\n".into(), now);
         assert_eq!(["ab", "cd", "b"].map(|uuid| broker.disk_fault(uuid).is_some()), [true, true, false]);
         broker.set_process(Process::Absent, now);
-        (broker.exit, broker.error) = (Some("exited".into()), "no disk".into());
+        broker.exit = Some("exited".into());
+        broker.error = "no disk".into();
         assert_eq!(broker.disk_fault("ab"), None);
         for (process, state, error) in [
             (Process::Absent, DOWN, "no disk\nexited\nlast"),

@@ -126,7 +126,8 @@ fn measure(uuid: &str, device: &str) -> Result<Space, Fault> {
     if let Some(stall) = stalls::of(device) {
         return Err(Fault::Transient(format!("it has completed no request for {} s", stall.as_secs())));
     }
-    let (name, uuid) = (format!("probe {uuid}"), uuid.to_string());
+    let name = format!("probe {uuid}");
+    let uuid = uuid.to_string();
     let read = move || match xfs::is_shut_down(&uuid) {
         true => Ok(None),
         false => os::file_system_usage(&format!("{DATA}/{uuid}")).map(Some),
@@ -160,7 +161,8 @@ impl Disks {
             boot_error.iter().map(|it| format!("the boot disk has failed: {it}")).collect();
         let mut shown = vec![&self.boot.name];
         for (known, fault) in &self.data {
-            let (uuid, ids) = (&known.uuid, known.ids.join(" "));
+            let uuid = &known.uuid;
+            let ids = known.ids.join(" ");
             let mount = mounts.iter().find(|mount| mount.uuid == *uuid);
             // The namespaces of an NVMe disk share their first id.
             let holder = self.attached.iter().find(|disk| !disk.ids.is_empty() && disk.ids == known.ids);

@@ -57,7 +57,8 @@ mod tests {
 
     #[test]
     fn disk_is_stalled_only_while_it_has_requests_and_completes_none() {
-        let (start, mut busy) = (Instant::now(), Busy(BTreeMap::new()));
+        let start = Instant::now();
+        let mut busy = Busy(BTreeMap::new());
         for (second, writes, in_flight, expected) in
             [(0, 7, 0, None), (60, 7, 1, None), (89, 7, 2, None), (95, 7, 2, Some(35)), (100, 8, 9, None)]
         {

@@ -64,7 +64,8 @@ pub fn check(config: &Config) -> Result<(), String> {
 
 /// Tunes the host, and keeps it so.
 pub fn start(config: &Config) {
-    let (root, settings) = (Path::new("/"), config.tuning.clone());
+    let root = Path::new("/");
+    let settings = config.tuning.clone();
     let mut wake_latency = None;
     if !settings.is_off {
         os::confine_all_threads(&Split::of(&sysfs::processors(root), &settings.options).system);
@@ -76,7 +77,8 @@ pub fn start(config: &Config) {
     let (done, first_pass) = mpsc::channel();
     spawn(move || {
         let _wake_latency = wake_latency;
-        let (mut seen, mut polls) = (None, 0u8);
+        let mut seen = None;
+        let mut polls = 0u8;
         loop {
             let state = Some([tuner.links(), devices::block_devices()]);
             polls = if state == seen { polls.saturating_add(1) } else { 0 };
@@ -208,7 +210,8 @@ impl Tuner {
                 || self.root.join(&write.path).metadata().is_ok_and(|it| it.mode() & 0o400 != 0);
             dirs.iter().any(|dir| write.path.starts_with(dir)) && is_readable()
         };
-        let (mut rejected, mut once) = (Vec::new(), Vec::new());
+        let mut rejected = Vec::new();
+        let mut once = Vec::new();
         for write in writes.into_iter().chain(overrides) {
             let is_repeated = is_of_device(&write);
             if (is_repeated || self.rejected_once.is_none()) && self.write(&write).is_err() {
@@ -220,7 +223,8 @@ impl Tuner {
     }
 
     fn write(&self, write: &Write) -> Result<(), String> {
-        let (path, wanted) = (self.root.join(&write.path), write.clone());
+        let path = self.root.join(&write.path);
+        let wanted = write.clone();
         let perform = move || {
             if std::fs::read_to_string(&path).is_ok_and(|text| wanted.is_in(&text)) {
                 return Ok(());

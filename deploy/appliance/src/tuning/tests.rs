@@ -62,7 +62,8 @@ struct Host {
 
 impl Host {
     fn new(text: &str) -> Host {
-        let (root, driver) = (Folder::new("appliance"), Arc::new(Mutex::new(Driver::default())));
+        let root = Folder::new("appliance");
+        let driver = Arc::new(Mutex::new(Driver::default()));
         for (command, fields) in [
             (CHANNELS, &[(4, 16), (8, 8)][..]),
             (RINGS, &[(1, 4096), (4, 4096)]),
@@ -84,8 +85,8 @@ impl Host {
             driver.structures.insert(words[0] - 1, *words);
             Ok(())
         };
-        let (settings, cards) =
-            (Config::parse(text.as_bytes()).unwrap().tuning, Cards::new(Box::new(ethtool)));
+        let settings = Config::parse(text.as_bytes()).unwrap().tuning;
+        let cards = Cards::new(Box::new(ethtool));
         let tuner = Tuner { root: root.path().into(), settings, cards, rejected_once: None };
         let host = Host { root, driver, tuner };
         FILES.iter().for_each(|(path, before, _)| host.set(path, before));

@@ -51,7 +51,9 @@ fn set_state(uuid: &str, state: String) {
 }
 
 fn run(uuid: &str, interval: Duration, rate: u64) {
-    let (mut passes, mut wait, mut reported) = (0, DELAY.min(interval), String::new());
+    let mut passes = 0;
+    let mut wait = DELAY.min(interval);
+    let mut reported = String::new();
     let mut outcome = "no pass yet".to_string();
     loop {
         let next = os::raw_uptime() + wait.as_secs() as i64;
@@ -111,7 +113,8 @@ mod tests {
 
     #[test]
     fn pass_covers_the_disk_and_pauses_longer_after_a_slow_step() {
-        let (mut steps, mut pauses) = (Vec::new(), Vec::new());
+        let mut steps = Vec::new();
+        let mut pauses = Vec::new();
         let step = |start: u64| {
             steps.push(start >> 20);
             let took = [1, 400, 0].get(steps.len() - 1).map(|millis| Duration::from_millis(*millis));

@@ -20,7 +20,8 @@ struct Single {
 impl Single {
     /// Its config names the key store `tls/Broker.pem`, but not the copy `other.pem`.
     fn new() -> Single {
-        let (operator, [port, client]) = (Operator::new(), free_ports());
+        let operator = Operator::new();
+        let [port, client] = free_ports();
         let mut machine = Machine::new(&format!(
             "-netdev user,id=n,restrict=on,ipv6-net=fd00::/64,\
              hostfwd=tcp:127.0.0.1:{port}-:9406,hostfwd=tcp:127.0.0.1:{client}-:9092 \
@@ -40,7 +41,8 @@ impl Single {
              ssl.keystore.type=PEM\nssl.keystore.location=/boot/tls/broker.pem\nssl.truststore.type=PEM{}",
             operator.properties
         );
-        let (node, broker) = (format!("127.0.0.1:{port}"), ([127, 0, 0, 1], client).into());
+        let node = format!("127.0.0.1:{port}");
+        let broker = ([127, 0, 0, 1], client).into();
         Single { operator, machine, node, broker, config }
     }
 

@@ -9,7 +9,9 @@ use std::net::SocketAddr;
 /// gets its config file.
 pub fn machines(prepare: impl Fn(&Machine)) -> (Vec<Machine>, SocketAddr, [u16; 3]) {
     let management = free_ports::<3>();
-    let (clients, members, [port]) = (free_ports::<3>(), free_ports::<4>(), free_ports());
+    let clients = free_ports::<3>();
+    let members = free_ports::<4>();
+    let [port] = free_ports();
     let link = |id: &str, local: u16| {
         format!(" -netdev socket,id={id},udp=127.0.0.1:{port},localaddr=127.0.0.1:{local}")
     };

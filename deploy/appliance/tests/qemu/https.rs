@@ -19,8 +19,10 @@ impl Server {
         let key = String::from_utf8_lossy(key.expose()).replace('\n', " ");
         let trust = key[key.find("-----BEGIN CERTIFICATE").unwrap()..].to_string();
         let settings = fleet::keys::settings(&key, &trust).unwrap().without_client_auth();
-        let (context, files) = (tls::Context::load(&settings).unwrap(), Folder::new("appliance"));
-        let (listener, dir) = (TcpListener::bind("127.0.0.1:0").unwrap(), files.path().to_owned());
+        let context = tls::Context::load(&settings).unwrap();
+        let files = Folder::new("appliance");
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let dir = files.path().to_owned();
         let port = listener.local_addr().unwrap().port();
         std::thread::spawn(move || {
             for socket in listener.incoming().flatten() {
@@ -33,7 +35,8 @@ impl Server {
 
 fn respond(mut socket: TcpStream, mut session: tls::Session, dir: &Path) -> io::Result<()> {
     session.handshake(&mut socket)?;
-    let (mut request, mut buffer) = (String::new(), [0; 4096]);
+    let mut request = String::new();
+    let mut buffer = [0; 4096];
     while !session.has_plaintext() {
         let size @ 1.. = socket.read(&mut buffer)? else { return Ok(()) };
         session.decrypt(&buffer[..size], |_| 0)?;

@@ -29,7 +29,8 @@ fn managed_node(network: &str) -> (Machine, String) {
 
 #[test]
 fn node_takes_a_signed_cd_and_a_fetched_config_and_rolls_back_changes_that_cut_it_off() {
-    let (operator, server) = (Operator::new(), https::Server::start("10.0.2.100"));
+    let operator = Operator::new();
+    let server = https::Server::start("10.0.2.100");
     let (mut machine, node) = managed_node(",guestfwd=tcp:10.0.2.100:443-cmd:./forward");
     machine.folder.file("forward", &format!("#!/bin/sh\nexec nc 127.0.0.1 {}\n", server.port));
     let update = operator.sign_update(&machine, "signed", ":");
@@ -102,7 +103,8 @@ fn check_update_that_breaks_the_port(operator: &Operator, machine: &Machine, boo
 
 /// The offset and the bytes of each write in a log.
 fn writes(log: &[u8]) -> Vec<(u64, &[u8])> {
-    let (mut all, mut rest) = (Vec::new(), &log[512..]);
+    let mut all = Vec::new();
+    let mut rest = &log[512..];
     while let Some((entry, after)) = rest.split_at_checked(512) {
         let field = |at: usize| u64::from_le_bytes(entry[at..at + 8].try_into().unwrap()) * 512;
         let (bytes, after) = after.split_at(field(8) as usize);
@@ -116,7 +118,8 @@ fn writes(log: &[u8]) -> Vec<(u64, &[u8])> {
 /// of each step is booted.
 #[test]
 fn power_cut_at_each_step_of_apply_and_update_leaves_a_machine_that_boots() {
-    let (operator, (mut machine, node)) = (Operator::new(), managed_node(""));
+    let operator = Operator::new();
+    let (mut machine, node) = managed_node("");
     machine.configure(&format!("appliance.typo=1{}", operator.properties));
     let old = machine.shell("cat corelog.properties; cp --sparse=always boot replay; touch writes");
     let new = format!("{}{}", "# The file grows by some clusters.\n".repeat(300), operator.properties);
@@ -132,7 +135,9 @@ fn power_cut_at_each_step_of_apply_and_update_leaves_a_machine_that_boots() {
 
     let log = fs::read(machine.folder.join("writes")).unwrap();
     let replay = File::options().write(true).open(machine.folder.join("replay")).unwrap();
-    let (mut steps, mut is_slot_touched, mut is_confirmed) = (BTreeSet::new(), false, false);
+    let mut steps = BTreeSet::new();
+    let mut is_slot_touched = false;
+    let mut is_confirmed = false;
     for (index, (at, bytes)) in writes(&log).into_iter().enumerate() {
         replay.write_all_at(bytes, at).unwrap();
         if at >= SLOT_B && std::mem::replace(&mut is_slot_touched, true) {
@@ -141,7 +146,8 @@ fn power_cut_at_each_step_of_apply_and_update_leaves_a_machine_that_boots() {
         let state =
             machine.shell("mtype -i replay@@145M ::grub/grubenv | grep -vE '^#|^attempts|^node|=$' | xargs");
         let read = |name: &str| machine.shell(&format!("mtype -i replay@@1M ::{name} || echo absent"));
-        let (file, applied) = (read("corelog.properties"), read("applied.cfg"));
+        let file = read("corelog.properties");
+        let applied = read("applied.cfg");
         is_confirmed |= state.contains("config_confirmed");
         assert!(applied == new || !state.contains("config_"), "write {index}");
         assert!(

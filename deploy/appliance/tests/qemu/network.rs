@@ -41,11 +41,13 @@ fn write_across(boots: &mut [Boot], address: SocketAddr, changes: &[(&str, &str)
     retry(|| ledger.write_round(&mut connect(address)));
     let mut connection = connect(address);
     for (change, effect) in changes {
-        let (seen, start) = (boots[0].console().matches(effect).count(), Instant::now());
+        let seen = boots[0].console().matches(effect).count();
+        let start = Instant::now();
         boots.iter_mut().for_each(|boot| boot.monitor(&format!("set_link {change}")));
         let mut rounds_after = 0;
         while rounds_after < 20 {
-            let (result, console) = (ledger.write_round(&mut connection), boots[0].console());
+            let result = ledger.write_round(&mut connection);
+            let console = boots[0].console();
             assert!(result.is_ok() && start.elapsed() < timeout(), "{change}: {result:?}\n{console}");
             rounds_after += usize::from(console.matches(effect).count() > seen);
         }
@@ -133,9 +135,11 @@ fn active_backup_bond_with_a_vlan_loses_each_link_and_no_write() {
 /// Two cables connect two appliances, so each one's LACP partner is the other's Linux bond.
 #[test]
 fn replication_over_ipv6_on_an_lacp_bond_with_a_vlan_loses_each_link_and_no_write() {
-    let (clients, ends) = (free_ports::<2>(), free_ports::<4>());
+    let clients = free_ports::<2>();
+    let ends = free_ports::<4>();
     let mut machines = [0, 1].map(|node| {
-        let (client, id) = (clients[node], node + 1);
+        let client = clients[node];
+        let id = node + 1;
         let mut options = format!(
             "-netdev user,id=user,restrict=on,ipv6-net=fd00:1::/64,hostfwd=tcp:127.0.0.1:{client}-:9092 {}",
             card("user", 10 * id)

@@ -42,13 +42,15 @@ impl Rack {
             cable("uplink", uplink, port)
         );
         let rack = Rack { broker: ([127, 0, 0, 1], client).into(), options, servers: Arc::default() };
-        let (servers, tag) = (rack.servers.clone(), vlan.map_or(Vec::new(), |id| vec![0x81, 0, 0, id]));
+        let servers = rack.servers.clone();
+        let tag = vlan.map_or(Vec::new(), |id| vec![0x81, 0, 0, id]);
         std::thread::spawn(move || {
             let send = |frame: &[u8], tag: &[u8], port: u16| {
                 let _ = socket.send_to(&[&frame[..12], tag, &frame[12..]].concat(), ("127.0.0.1", port));
             };
             // As a switch does, it sends to the cable on which it last saw the guest.
-            let (mut buffer, mut learned) = ([0; 2048], first);
+            let mut buffer = [0; 2048];
+            let mut learned = first;
             while let Ok((size @ 18.., from)) = socket.recv_from(&mut buffer) {
                 if from.port() == uplink {
                     send(&buffer[..size], &tag, learned);

@@ -11,7 +11,8 @@ use std::process::Command;
 
 #[test]
 fn released_cluster_is_updated_and_goes_back_under_load_and_a_broken_update_stops_at_the_first_node() {
-    let (released, operator) = (release::build(), Operator::new());
+    let released = release::build();
+    let operator = Operator::new();
     let (mut machines, address, ports) = cluster::machines(|machine| {
         machine.shell(&format!("cp --sparse=always '{}/corelog.img' boot", released.display()));
     });

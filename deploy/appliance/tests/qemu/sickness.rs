@@ -33,7 +33,8 @@ static SEED: LazyLock<Seed> = LazyLock::new(|| {
     node.machine.configure(&format!("appliance.syslog.server=tcp://10.0.2.100\n{}", node.config));
     let mut boot = node.machine.boot("first boot, three disks", "");
     boot.ready();
-    let (status, metrics) = (node.run("status"), it::http::get(node.metrics, "/metrics"));
+    let status = node.run("status");
+    let metrics = it::http::get(node.metrics, "/metrics");
     boot.press_power_button();
     node.machine
         .shell("mkdir -p \"$BUILT/healthy\"; cp --sparse=always boot fast second third \"$BUILT/healthy\"");
@@ -42,7 +43,8 @@ static SEED: LazyLock<Seed> = LazyLock::new(|| {
 
 impl Node {
     fn new(network: &str) -> Node {
-        let (operator, [port, metrics]) = (Operator::new(), free_ports());
+        let operator = Operator::new();
+        let [port, metrics] = free_ports();
         let mut machine = Machine::new(&format!(
             "-netdev user,id=n,restrict=on,hostfwd=tcp:127.0.0.1:{port}-:9406,\
              hostfwd=tcp:127.0.0.1:{metrics}-:9405{network} -device virtio-net-pci,netdev=n,romfile="
@@ -54,7 +56,8 @@ impl Node {
             "appliance.sysctl.kernel.unknown_nmi_panic=1\ncorelog.metrics.listener={{address}}:9405\n{}",
             operator.properties
         );
-        let (address, metrics) = (format!("127.0.0.1:{port}"), ([127, 0, 0, 1], metrics).into());
+        let address = format!("127.0.0.1:{port}");
+        let metrics = ([127, 0, 0, 1], metrics).into();
         Node { operator, machine, config, address, metrics }
     }
 

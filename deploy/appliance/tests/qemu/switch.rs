@@ -15,7 +15,8 @@ const SECONDS_FROM_1900_TO_1970: u64 = 2_208_988_800;
 pub fn start(port: u16, members: [u16; 4]) {
     let socket = UdpSocket::bind(("127.0.0.1", port)).unwrap();
     std::thread::spawn(move || {
-        let (mut buffer, mut learned) = ([0; 2048], HashMap::new());
+        let mut buffer = [0; 2048];
+        let mut learned = HashMap::new();
         while let Ok((size @ 14.., from)) = socket.recv_from(&mut buffer) {
             let frame = &buffer[..size];
             learned.insert(frame[6..12].to_vec(), from.port());

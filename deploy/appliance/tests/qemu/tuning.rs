@@ -49,7 +49,8 @@ impl Status {
 /// Runs a line in the guest.
 fn run(line: &str) -> String {
     let output = retry(|| {
-        let (mut stream, mut output) = (TcpStream::connect((GUEST, 23))?, String::new());
+        let mut stream = TcpStream::connect((GUEST, 23))?;
+        let mut output = String::new();
         stream.set_read_timeout(Some(crate::machine::timeout()))?;
         writeln!(stream, "exec 2>&1; {line}; exit")?;
         stream.read_to_string(&mut output).map(|_| output)
@@ -72,7 +73,8 @@ fn create_tap(machine: &Machine) -> bool {
 
 #[test]
 fn two_numa_nodes_are_tuned_as_status_says_and_trimmed_under_load() {
-    let (operator, mut machine) = (Operator::new(), Machine::new(""));
+    let operator = Operator::new();
+    let mut machine = Machine::new("");
     if !create_tap(&machine) {
         return skips::skipped("a multi-queue card needs root");
     }
@@ -156,8 +158,8 @@ fn check_kernel(status: &Status) {
     assert_eq!(cpus_of("quorum"), status.get("CPUs of the quorum"));
     assert_eq!(cpus_of("init"), status.get("CPUs of the system"));
 
-    let (handlers, affinities) =
-        (run("cat /proc/interrupts"), run("cd /proc/irq; grep . */smp_affinity_list"));
+    let handlers = run("cat /proc/interrupts");
+    let affinities = run("cd /proc/irq; grep . */smp_affinity_list");
     let affinity =
         |irq: &str| affinities.lines().find_map(|it| it.strip_prefix(&format!("{irq}/smp_affinity_list:")));
     let placed: Vec<_> =

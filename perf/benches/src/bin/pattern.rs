@@ -99,10 +99,12 @@ fn run(harness: &mut Harness, frames: &[Vec<u8>], per_turn: usize, count: usize)
     let piece_count = count.div_ceil(BUFFER_FRAMES_COUNT);
     let mut nanos = Vec::with_capacity(piece_count);
     let mut pieces = Vec::with_capacity(BUFFER_FRAMES_COUNT);
-    let (mut allocated, mut connection) = (0, 0);
+    let mut allocated = 0;
+    let mut connection = 0;
     for piece in 0..piece_count {
         pieces.extend(harness::receive_buffer(&frames[piece % frames.len()], BUFFER_FRAMES_COUNT));
-        let (before, begin) = (allocations::totals().0, Instant::now());
+        let before = allocations::totals().0;
+        let begin = Instant::now();
         let mut in_turn = 0;
         for frame in pieces.drain(..) {
             harness.push_frame(connection % CONNECTIONS, frame);

@@ -110,7 +110,8 @@ impl Measurement {
     /// The share of the small produces that were in flight during a host pause.
     #[must_use]
     pub fn disturbed_share(&self) -> f64 {
-        let (all, undisturbed) = (self.small.latencies.len(), self.undisturbed.latencies.len());
+        let all = self.small.latencies.len();
+        let undisturbed = self.undisturbed.latencies.len();
         1.0 - undisturbed as f64 / all.max(1) as f64
     }
 }
@@ -273,14 +274,18 @@ pub fn run_until(
     };
     let mut ready = vec![Ready::NONE; fill_token + 1 + readers.len()];
     let begin = clock::now();
-    let (from, end) = (begin + load.time.0, begin + load.time.0 + load.time.1);
+    let from = begin + load.time.0;
+    let end = begin + load.time.0 + load.time.1;
     let read_pace = Pace { begin, rate: load.readers.as_ref().and_then(|readers| readers.pace) };
     let fill_pace = Pace { begin: from, rate: load.filler.as_ref().and_then(|filler| filler.1) };
     let probe = PauseProbe::start(&[SERVER_CPU, GENERATOR_CPU]);
     let mut small_times: Vec<Range<u64>> = Vec::new();
-    let (mut due, mut sent) = (0_u64, 0_i32);
-    let (mut requested, mut filled) = (0_u64, 0_u64);
-    let (mut read_counted, mut fill_counted) = (0_u64, 0_u64);
+    let mut due = 0_u64;
+    let mut sent = 0_i32;
+    let mut requested = 0_u64;
+    let mut filled = 0_u64;
+    let mut read_counted = 0_u64;
+    let mut fill_counted = 0_u64;
     let mut is_counting = false;
     let mut is_at_log_end = false;
     loop {
@@ -327,7 +332,8 @@ pub fn run_until(
                             let now = clock::now();
                             small_times.push(since..now);
                             result.send_delays.count(0, 0, sent_at.saturating_sub(since));
-                            let (records, bytes) = (batch.record_count(), batch.bytes().len());
+                            let records = batch.record_count();
+                            let bytes = batch.bytes().len();
                             result.small.count(u64::from(records), bytes as u64, now.saturating_sub(since));
                         }
                     })?;

@@ -114,7 +114,8 @@ pub fn compare(run: &Run) -> io::Result<Report> {
             let mut pace = run.pace;
             for subject in &mut servers {
                 // The filling producer is always limited, or it would slow the readers more than on Kafka.
-                let (server, free) = (subject.running.server(), Pace { read: None, ..pace });
+                let server = subject.running.server();
+                let free = Pace { read: None, ..pace };
                 let mut sample = |limit| subject.sample(run, round, case, limit, cache.as_mut(), &mut report);
                 let (mut result, mut figures) = sample(free)?;
                 let read_rate = result.read_rate;

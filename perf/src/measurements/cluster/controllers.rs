@@ -57,7 +57,9 @@ pub fn compare(setup: &Setup, topics: usize) -> io::Result<Report> {
 fn measure(cluster: &mut Cluster, topics: usize) -> io::Result<[f64; ROWS.len()]> {
     let controllers = cluster.controllers();
     let start_broker = |id| FakeBroker::start(id, controllers.clone());
-    let (crashing, leaving, _staying) = (start_broker(11)?, start_broker(12)?, start_broker(13)?);
+    let crashing = start_broker(11)?;
+    let leaving = start_broker(12)?;
+    let _staying = start_broker(13)?;
     let peak_kib =
         |cluster: &Cluster| cluster.running().map(|node| machine::peak_kib(node.pid)).fold(0, u64::max);
 
@@ -69,7 +71,8 @@ fn measure(cluster: &mut Cluster, topics: usize) -> io::Result<[f64; ROWS.len()]
     let created = seconds_since(begin);
 
     std::thread::sleep(PAUSE);
-    let (peak_creating, (active, _)) = (peak_kib(cluster), cluster.quorum()?);
+    let peak_creating = peak_kib(cluster);
+    let (active, _) = cluster.quorum()?;
     let begin = clock::now();
     cluster.kill(active)?;
     commit_a_change(&controllers)?;

@@ -110,7 +110,8 @@ pub(super) fn produce_to_all(
     victim: Option<usize>,
 ) -> io::Result<Vec<usize>> {
     let survivor = cluster.plans[victim.map_or(0, |id| (id + 1) % NODES_COUNT)].address();
-    let (batch, options) = (Batch::new(1, 100), ProduceOptions { acks: -1, ..ProduceOptions::default() });
+    let batch = Batch::new(1, 100);
+    let options = ProduceOptions { acks: -1, ..ProduceOptions::default() };
     let produce = |partition: i32| {
         let leader =
             Some(leaders(survivor, topic, 1)?[partition as usize]).filter(|id| Some(*id) != victim)?;

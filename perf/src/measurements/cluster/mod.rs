@@ -71,7 +71,8 @@ impl Cluster {
 
     /// Starts all stopped nodes concurrently, because no node serves without a quorum.
     fn start_stopped(&mut self, first_use: impl Fn(SocketAddr) -> io::Result<()> + Sync) -> io::Result<()> {
-        let (server, first_use) = (self.server, &first_use);
+        let server = self.server;
+        let first_use = &first_use;
         std::thread::scope(|scope| {
             let down = self.nodes.iter_mut().zip(&self.plans).filter(|(node, _)| node.is_none());
             let starts: Vec<_> = down

@@ -120,7 +120,8 @@ pub fn compare(run: &Run) -> io::Result<(Report, Vec<String>)> {
     bench::raise_open_files_limit();
     signals::watch();
     let measure = |wan: &Wan| {
-        let (run, mut failed) = (&mut run.clone(), Vec::new());
+        let run = &mut run.clone();
+        let mut failed = Vec::new();
         if has(Server::Kafka) {
             failed = measure_kafka(run, wan, &mut report)?;
         }
@@ -240,7 +241,8 @@ fn measure_kafka_rows(
         let lower = LOWER_RATES.into_iter().find(|lower| *lower < run.rate);
         if let Some(lower) = lower.filter(|_| flaw == Flaw::Busy && run.may_lower_rate) {
             report.note("The rate was lowered for that, so Kafka's other rows are left out.");
-            (run.rate, rows) = (lower, Vec::new());
+            run.rate = lower;
+            rows = Vec::new();
         }
         rows.push((ONE_MS, measure(run, ONE_MS)?));
     }
@@ -527,7 +529,8 @@ mod tests {
 
     #[test]
     fn round_is_retried_once_and_its_failure_spares_the_other_sides() {
-        let (failing_calls, mut calls) = ([&[][..], &[1, 3], &[2, 3]], [0; 3]);
+        let failing_calls = [&[][..], &[1, 3], &[2, 3]];
+        let mut calls = [0; 3];
         let sides = alternate(3, 3, |_, side| {
             calls[side] += 1;
             if failing_calls[side].contains(&calls[side]) {
@@ -548,7 +551,9 @@ mod tests {
             ((FOREIGN, 20.0), &[1000.0, 1000.0], true),
             ((USED, 90.0), &[1000.0, 800.0], false),
         ] {
-            let (mut run, mut report, mut rates) = (saved_run(), Report::default(), Vec::new());
+            let mut run = saved_run();
+            let mut report = Report::default();
+            let mut rates = Vec::new();
             let failed = measure_kafka_rows(&mut run, &mut report, |run, row| {
                 rates.extend((row == ONE_MS).then_some(run.rate));
                 Ok(Ok(vec![vec![flaw, ("take", rates.len() as f64)]]))

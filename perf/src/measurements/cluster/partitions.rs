@@ -39,7 +39,8 @@ const VICTIM: usize = 1;
 pub fn measure(setup: &Setup, count: usize, report: &mut Report) -> io::Result<()> {
     let needed_size = (NODES_COUNT * count) as u64 * REPLICA_SIZE;
     if sys::available_size(&File::open(&setup.dir)?)? < needed_size {
-        let (dir, mib) = (setup.dir.display(), needed_size >> 20);
+        let dir = setup.dir.display();
+        let mib = needed_size >> 20;
         return Err(io::Error::other(format!("{count} partitions need {mib} MiB in {dir}; see --dir")));
     }
     report.note(format!(

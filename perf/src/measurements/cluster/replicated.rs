@@ -114,7 +114,8 @@ pub fn compare(run: &Run) -> io::Result<Report> {
             results.into_iter().try_for_each(|result| result.map(drop))
         })?;
         for mut load in run.loads.iter().copied() {
-            let (is_large, is_equal) = (load.records > 1, load == EQUAL);
+            let is_large = load.records > 1;
+            let is_equal = load == EQUAL;
             if is_equal {
                 let highest = report.median(LARGE.title, brokers[0], "requests_per_s");
                 load.rate = highest.map(|highest| (EQUAL_SHARE * highest).ceil());
@@ -191,8 +192,8 @@ impl Load {
         let dir = setup.dir.join(Server::Bare.name());
         let bare = BareCluster::start(&dir)?;
         let topic = Topic { name: self.name(), id: Uuid([1; 16]), partitions: PARTITIONS };
-        let (load, leaders) =
-            (self.produces(bare.leader, topic, seconds), [bare.leader; PARTITIONS as usize]);
+        let load = self.produces(bare.leader, topic, seconds);
+        let leaders = [bare.leader; PARTITIONS as usize];
         let outcome = pauses::probed(|on_window| produce::run_on(&load, &leaders, on_window));
         drop(bare);
         fs::remove_dir_all(dir).and(outcome)

@@ -132,7 +132,8 @@ impl Suite {
         })?;
         let leader = self.connections.iter().position(|(id, _)| *id == leader);
         let leader = leader.ok_or_else(|| io::Error::other("the leader is unknown"))?;
-        let (value, mut batch) = (id.to_string().into_bytes(), BatchBuilder::new(Offset(0)));
+        let value = id.to_string().into_bytes();
+        let mut batch = BatchBuilder::new(Offset(0));
         batch.append(Timestamp(-1), None, Some(&value), []);
         let batch = batch.finish();
         // A later offset is one of the deleted topic, which the leader still had.

@@ -71,7 +71,8 @@ impl<'a> Steady<'a> {
     }
 
     pub(crate) fn window(&self) -> io::Result<Window> {
-        let (addresses, segment) = (self.leaders()?, self.active_segment()?);
+        let addresses = self.leaders()?;
+        let segment = self.active_segment()?;
         let mut cpu_times = [CpuTime::default(); 2];
         let outcome = pauses::probed(|_| {
             produce::run_on(&self.load, &addresses, &mut |is_end| {

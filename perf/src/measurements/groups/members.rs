@@ -99,7 +99,8 @@ impl Members {
                 Protocol::Classic => String::new(),
                 Protocol::Consumer => format!("{group}-{number}"),
             };
-            (member.epoch, member.is_leaving) = (0, false);
+            member.epoch = 0;
+            member.is_leaving = false;
             member.partitions.clear();
             self.send_request(number, GroupRequest::Join)?;
         }

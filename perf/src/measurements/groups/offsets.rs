@@ -56,7 +56,8 @@ pub fn commit(
         pipe.flush(&epoll)
     };
     let begin = clock::now();
-    let (from, end) = (begin + warm, begin + warm + counted);
+    let from = begin + warm;
+    let end = begin + warm + counted;
     for (pipe, group) in pipes.iter_mut().zip(&groups) {
         fill(pipe, group)?;
     }

@@ -273,7 +273,8 @@ pub fn supervise(run: &Run, dir_of: impl Fn(u32) -> PathBuf) -> io::Result<Vec<R
     let disk = File::open(&run.setup.dir)?;
     let available = sys::available_size(&disk)?;
     if available < DISK_SIZE_MAX && !run.is_quick {
-        let (needed, dir) = (DISK_SIZE_MAX / 1_000_000_000, run.setup.dir.display());
+        let needed = DISK_SIZE_MAX / 1_000_000_000;
+        let dir = run.setup.dir.display();
         return Err(io::Error::other(format!(
             "{needed} GB must be available in {dir}; choose another --dir"
         )));
@@ -286,7 +287,8 @@ pub fn supervise(run: &Run, dir_of: impl Fn(u32) -> PathBuf) -> io::Result<Vec<R
     sys::adopt_orphans()?;
     signals::watch();
     let mut cache = run.setup.page_cache()?;
-    let (mut failed, mut available_min) = (Vec::new(), available);
+    let mut failed = Vec::new();
+    let mut available_min = available;
     for (index, (stage, timeout)) in STAGES.into_iter().enumerate() {
         let rows = run.rows_of(stage);
         if rows.is_empty() || signals::is_stopped() {
@@ -326,7 +328,8 @@ pub fn supervise(run: &Run, dir_of: impl Fn(u32) -> PathBuf) -> io::Result<Vec<R
         failed.extend(rows.into_iter().filter(|row| !results.conclude(*row, &reason, &earlier)));
         results.write(&run.file)?;
     }
-    let (minutes, used) = (clock::seconds_since(begin) / 60.0, (available - available_min) as f64 / 1e9);
+    let minutes = clock::seconds_since(begin) / 60.0;
+    let used = (available - available_min) as f64 / 1e9;
     println!("== {minutes:.1} minutes, and at most {used:.1} GB of the disk");
     if signals::is_stopped() {
         return Err(io::Error::other(format!(

@@ -47,7 +47,8 @@ pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder)
         let tuning = if has_large_pools(row) { baseline::COLD_READS } else { baseline::ONE_CORE };
         Baseline { warm_seconds_max, tuning: if run.is_tuned { tuning } else { &[] } }
     };
-    let (seconds, neighbour_seconds) = (run.seconds, 2.0 * run.seconds);
+    let seconds = run.seconds;
+    let neighbour_seconds = 2.0 * run.seconds;
     let size = match run.is_quick {
         true => Size { seconds, neighbour_seconds, java_records: 5000, compacted_mib: 8, cold_mib: 512 },
         false => {
@@ -65,7 +66,9 @@ pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder)
             .inspect_err(|error| kafka_rows.iter().for_each(|row| recorder.fail(*row, Server::Kafka, error)))
             .ok(),
     };
-    let (mut warm_seconds_left, mut is_new, mut has_grown) = (warm_seconds_max, true, false);
+    let mut warm_seconds_left = warm_seconds_max;
+    let mut is_new = true;
+    let mut has_grown = false;
 
     for row in rows {
         let mut servers: Vec<Server> =
@@ -295,7 +298,8 @@ fn java(running: &RunningServer, records: u64, on_window: &mut dyn FnMut(bool)) 
         command.args(["tool", name, "--bootstrap-server", &running.at.to_string(), "--topic", &topic.name]);
         command.args(["--num-records", &records.to_string()]).args(options.split(' '));
         command.env("KAFKA_VERSION", servers::KAFKA_VERSION);
-        let (begin, before) = (clock::now(), sys::cpu_seconds(running.pid)?);
+        let begin = clock::now();
+        let before = sys::cpu_seconds(running.pid)?;
         let output = servers::output(&mut command)?;
         let cpu = sys::cpu_seconds(running.pid)? - before - idle * clock::seconds_since(begin);
         io::Result::Ok((output, cpu * 1e9 / (records * VALUE_SIZE as u64) as f64))
@@ -318,7 +322,8 @@ fn java(running: &RunningServer, records: u64, on_window: &mut dyn FnMut(bool)) 
 
 /// Measures the share of a CPU that the idle server uses.
 fn idle_share(running: &RunningServer) -> io::Result<f64> {
-    let (begin, before) = (clock::now(), sys::cpu_seconds(running.pid)?);
+    let begin = clock::now();
+    let before = sys::cpu_seconds(running.pid)?;
     std::thread::sleep(Duration::from_millis(250));
     Ok((sys::cpu_seconds(running.pid)? - before) / clock::seconds_since(begin))
 }

@@ -136,7 +136,8 @@ pub(super) fn put_goals(out: &mut String, goal_results: &[GoalResult]) -> fmt::R
         Table::begin(out, cells!["Workload", "Corelog", "Compared with", "Ratio", "Goal", "Result"]);
     let mut title = "";
     for result in goal_results {
-        let (goal, [own, other]) = (result.goal, result.figures());
+        let goal = result.goal;
+        let [own, other] = result.figures();
         let absence = result.mismatch.map_or("not measured".to_owned(), |why| format!("not compared: {why}"));
         let verdict = match result.is_met() {
             Some(true) => "met",
@@ -186,7 +187,8 @@ pub(super) fn put_conditions(
     for (has_zgc, title) in [(false, "Kafka's warm-up"), (true, "The warm-up of Kafka with ZGC")] {
         let warm_up = |row: &Value| {
             let warm_up = &row[baseline_key(has_zgc)]["warm_ups"][0];
-            let (seconds, percent) = (warm_up["seconds"].as_f64()?, warm_up["compiler_percent"].as_f64()?);
+            let seconds = warm_up["seconds"].as_f64()?;
+            let percent = warm_up["compiler_percent"].as_f64()?;
             let cap = if warm_up["hit_cap"] == true { ", **ended by the time limit**" } else { "" };
             Some(format!("{seconds:.0} s ({percent:.1} %{cap})"))
         };
@@ -268,7 +270,8 @@ pub(crate) fn fair_pair(results: &Results, row: Row, quantity: &str) -> Option<P
 
 /// A Kafka that was still compiling counts only if a warmed one was further behind Corelog in another take.
 fn pair_of(results: &Results, goal: Goal) -> Option<Pair> {
-    let (row, kafka_row) = (goal.row, goal.kafka_row()?);
+    let row = goal.row;
+    let kafka_row = goal.kafka_row()?;
     // Only complete takes are kept beside the latest.
     let is_complete = [row, kafka_row].iter().all(|row| results.row(row)["state"] == "done");
     let mut takes = results.takes(goal).map(|take| goal.evaluate(&take));

@@ -31,7 +31,8 @@ pub(super) fn put_svg(out: &mut String, goal_results: &[GoalResult]) -> fmt::Res
 <text x="16" y="45" fill="#59636e">More throughput, or less latency or CPU. Logarithmic scale; Kafka is at 1.</text>"##
     )?;
     for tick in TICKS.into_iter().filter(|tick| (low..=high).contains(tick)) {
-        let (x, colour) = (x(tick), if tick == 1.0 { "#59636e" } else { "#e1e4e8" });
+        let x = x(tick);
+        let colour = if tick == 1.0 { "#59636e" } else { "#e1e4e8" };
         writeln!(out, r#"<path d="M{x:.1} {TOP}V{bottom}" stroke="{colour}"/>"#)?;
         writeln!(
             out,
@@ -42,7 +43,8 @@ pub(super) fn put_svg(out: &mut String, goal_results: &[GoalResult]) -> fmt::Res
     for (line, (result, times)) in bars.iter().enumerate() {
         let y = TOP + LINE_HEIGHT * line + 5;
         let label = number(*times);
-        let (from, to) = (x(times.min(1.0)), x(times.max(1.0)));
+        let from = x(times.min(1.0));
+        let to = x(times.max(1.0));
         let colour = if *times < 1.0 { "#d1600f" } else { "#2f7ed8" };
         writeln!(
             out,

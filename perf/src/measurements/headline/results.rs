@@ -286,8 +286,8 @@ mod tests {
 
     #[test]
     fn two_failed_rounds_fail_a_measurement_but_keep_its_earlier_complete_result() {
-        let (earlier, mut results) =
-            (record("complete", &[true; 3]), record("failed", &[true, false, false]));
+        let earlier = record("complete", &[true; 3]);
+        let mut results = record("failed", &[true, false, false]);
         assert!(!results.conclude(Row::Large, "", &Results::default()));
         assert_eq!(results.values(Row::Large, "kafka.mb_per_s"), [400.0]);
         assert!(!results.conclude(Row::Large, "", &earlier));

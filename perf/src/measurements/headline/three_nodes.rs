@@ -167,7 +167,8 @@ fn steady(
         if run.is_quick { QUICK_WINDOW_SECONDS } else { seconds / run.rounds as f64 },
         RATE,
     )?;
-    let (mut whole, mut has_always_rolled) = (Outcome::default(), true);
+    let mut whole = Outcome::default();
+    let mut has_always_rolled = true;
     for _ in 0..run.rounds {
         recorder.round(row, server, || {
             with_compiler(cluster, || {

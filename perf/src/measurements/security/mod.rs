@@ -105,7 +105,8 @@ pub fn measure(run: &Run) -> io::Result<Report> {
 
     for round in 0..run.rounds {
         for subject in &mut subjects {
-            let (running, at) = (&subject.running, subject.endpoint()?);
+            let running = &subject.running;
+            let at = subject.endpoint()?;
             cache.as_mut().map_or(Ok(()), PageCache::fill)?;
             for workload in WORKLOADS {
                 add_workload(&mut report, round, running, &mut subject.warmed, &at, workload, run.seconds)?;

@@ -67,7 +67,8 @@ pub(super) fn measure(run: &Run, certificate: &str, report: &mut Report) -> io::
     let props = [("ssl.truststore.type", "PEM"), ("ssl.truststore.certificates", certificate)];
     let settings = tls::Settings::of_client(&|key| props.iter().find(|it| it.0 == key).map(|it| it.1));
     let context = Context::load(&settings.map_err(io::Error::other)?).map_err(io::Error::other)?;
-    let (mut heartbeat_ns_max, mut is_member) = (0, true);
+    let mut heartbeat_ns_max = 0;
+    let mut is_member = true;
     let (seconds, retries_count) = std::thread::scope(|scope| {
         let clients = scope.spawn(|| connect_all(SocketAddr::new(node.at.ip(), port), &context, count));
         while is_member && !clients.is_finished() {
@@ -129,9 +130,11 @@ fn connect_all(at: SocketAddr, context: &Context, count: usize) -> io::Result<(f
     let new_session = || context.connect(&at.ip().to_string()).map_err(io::Error::other);
     // No ticket has arrived yet, so these all make a full handshake.
     let mut waiting = (0..count).map(|_| new_session()).collect::<io::Result<Vec<_>>>()?;
-    let (epoll, mut ready) = (Epoll::new()?, vec![Ready::NONE; count]);
+    let epoll = Epoll::new()?;
+    let mut ready = vec![Ready::NONE; count];
     let mut clients: Vec<Option<Client>> = Vec::new();
-    let (begin, mut served_count) = (clock::now(), 0);
+    let begin = clock::now();
+    let mut served_count = 0;
     while served_count < count {
         if clock::now() - begin > TIMEOUT {
             return Err(io::Error::other(format!("only {served_count} of {count} clients were served")));

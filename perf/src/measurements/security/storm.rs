@@ -77,7 +77,8 @@ fn round(
     report: &mut Report,
 ) -> io::Result<()> {
     let clients_count = if case == Case::Quiet { 0 } else { CLIENTS_COUNT };
-    let (begin, is_over) = (clock::now(), &AtomicBool::new(false));
+    let begin = clock::now();
+    let is_over = &AtomicBool::new(false);
     let client = move |first: usize| {
         let mut outcome = Outcome::default();
         for number in (first..).step_by(CLIENTS_COUNT) {
@@ -109,7 +110,8 @@ fn round(
             handshakes.add(&join(client)?);
         }
         let (has_priority, (probe, cpu)) = probed?;
-        let (mut figures, reached) = (latencies(&probe), handshakes.requests_per_second());
+        let mut figures = latencies(&probe);
+        let reached = handshakes.requests_per_second();
         if let Some(target) = target_rate {
             // The round holds its rate only if both the probe and the handshakes do.
             let held = figures.iter_mut().filter(|(name, _)| *name == "held_percent");

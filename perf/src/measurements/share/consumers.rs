@@ -76,11 +76,13 @@ pub fn accept(request: &mut ShareFetchRequest<'_>, response: &ShareFetchResponse
         return Err(io::Error::other(format!("a ShareFetch failed with error {code}")));
     }
     request.share_session_epoch += 1;
-    let (partitions, mut count) = (&mut request.topics[0].partitions, 0);
+    let partitions = &mut request.topics[0].partitions;
+    let mut count = 0;
     partitions.iter_mut().for_each(|partition| partition.acknowledgement_batches.clear());
     for entry in entries {
         for range in &entry.acquired_records {
-            let (first_offset, last_offset) = (range.first_offset, range.last_offset);
+            let first_offset = range.first_offset;
+            let last_offset = range.last_offset;
             if range.delivery_count != 1 {
                 return Err(io::Error::other(format!("offset {first_offset} was delivered again")));
             }
@@ -105,7 +107,8 @@ impl Consumers {
     /// have arrived. The share-partition's limit on in-flight records ensures that all but the last few
     /// thousand are acknowledged and persisted.
     pub fn drain(mut self, records_count: u64, nanoseconds: u64) -> io::Result<u64> {
-        let (mut ready, mut count) = (vec![Ready::NONE; self.members.len()], 0);
+        let mut ready = vec![Ready::NONE; self.members.len()];
+        let mut count = 0;
         let begin = clock::now();
         (0..self.members.len()).try_for_each(|index| self.send(index))?;
         while count < records_count && clock::now() < begin + if count == 0 { STALL } else { nanoseconds } {
@@ -126,15 +129,19 @@ impl Consumers {
         rate: f64,
         nanoseconds: u64,
     ) -> io::Result<Outcome> {
-        let (batch, token) = (Batch::new(1, super::VALUE_SIZE), self.members.len());
+        let batch = Batch::new(1, super::VALUE_SIZE);
+        let token = self.members.len();
         let frames = vec![ProduceFrame::new(topic, 0, &batch); PRODUCES_IN_FLIGHT_MAX];
         let mut producer = Pipe::connect(at, &self.epoll, token, frames)?;
         (0..token).try_for_each(|index| self.send(index))?;
         let begin = clock::now() + SECOND / 10;
-        let (from, end) = (begin + SECOND / 4, begin + SECOND / 4 + nanoseconds);
+        let from = begin + SECOND / 4;
+        let end = begin + SECOND / 4 + nanoseconds;
         let due_at = |number: u64| begin + (number as f64 * SECOND as f64 / rate) as u64;
         let mut outcome = Outcome { target_rate: Some(rate), elapsed: nanoseconds, ..Outcome::default() };
-        let (mut ready, mut sent, mut arrived) = (vec![Ready::NONE; token + 1], 0, 0);
+        let mut ready = vec![Ready::NONE; token + 1];
+        let mut sent = 0;
+        let mut arrived = 0;
         while due_at(arrived) < end {
             let now = clock::now();
             if now > end + STALL {
@@ -183,7 +190,8 @@ impl Consumers {
     /// Reads from a consumer's socket, and after a whole response sends its next request. Returns how many
     /// records it acquired.
     fn receive(&mut self, index: usize, mut on_records: impl FnMut(&[u8])) -> io::Result<u64> {
-        let ((pipe, request), mut count) = (&mut self.members[index], 0);
+        let (pipe, request) = &mut self.members[index];
+        let mut count = 0;
         pipe.receive(|_, frame| {
             let mut reader = Reader::new(frame);
             read_response_header(&mut reader, ApiKey::ShareFetch, VERSION).map_err(io::Error::other)?;

@@ -133,7 +133,8 @@ fn fill(running: &RunningServer, partitions: i32, batch: Batch, batches_count: u
 
 /// A new group that starts at the beginning of the topic.
 fn new_group(running: &RunningServer, topic: &Topic) -> io::Result<String> {
-    let (group, mut connection) = (format!("perf-{}", clock::now()), connect(running.at)?);
+    let group = format!("perf-{}", clock::now());
+    let mut connection = connect(running.at)?;
     let find = FindCoordinatorRequest { coordinator_keys: vec![group.clone().into()], ..Default::default() };
     retry(|| check_code(connection.call_highest(&find)?.coordinators[0].error_code))?;
     let partition =
@@ -161,13 +162,17 @@ fn round(
     backlog: &Topic,
     seconds: f64,
 ) -> io::Result<Vec<(&'static str, Figures)>> {
-    let (duration, mut rows) = ((seconds * SECOND as f64) as u64, Vec::new());
+    let duration = (seconds * SECOND as f64) as u64;
+    let mut rows = Vec::new();
     for (name, shape) in DRAINS {
-        let (mut records, mut elapsed, mut cpu_seconds) = (0, 0, 0.0);
+        let mut records = 0;
+        let mut elapsed = 0;
+        let mut cpu_seconds = 0.0;
         // A server that drains the backlog early gets another group.
         while elapsed < duration {
             let consumers = Consumers::connect(running.at, &new_group(running, backlog)?, backlog, shape)?;
-            let (begin, cpu_before) = (clock::now(), sys::cpu_seconds(running.pid)?);
+            let begin = clock::now();
+            let cpu_before = sys::cpu_seconds(running.pid)?;
             records +=
                 consumers.drain(run.backlog_batches_count * BATCH_RECORDS_COUNT, duration - elapsed)?;
             elapsed += clock::now() - begin;
@@ -192,11 +197,14 @@ fn idle_bytes(running: &RunningServer, groups_count: usize) -> io::Result<f64> {
     let topic = fill(running, IDLE_PARTITIONS_COUNT, Batch::new(1, VALUE_SIZE), 1)?;
     let groups: Vec<String> =
         (0..=groups_count).map(|_| new_group(running, &topic)).collect::<io::Result<_>>()?;
-    let (mut connection, mut before_kib) = (connect(running.at)?, None);
+    let mut connection = connect(running.at)?;
+    let mut before_kib = None;
     for group in &groups {
         let mut request = Shape::DEFAULT.request(group, &topic);
         request.max_wait_ms = 0;
-        let (deadline, mut count, mut acquired) = (clock::now() + 30 * SECOND, 0, 0);
+        let deadline = clock::now() + 30 * SECOND;
+        let mut count = 0;
+        let mut acquired = 0;
         while count < IDLE_PARTITIONS_COUNT as u64 || acquired > 0 {
             if clock::now() > deadline {
                 return Err(io::Error::other(format!("{group} has got only {count} records")));

@@ -72,7 +72,8 @@ pub fn on_s3(run: &Run, report: &mut Report) -> io::Result<()> {
     }
 
     node = restart(node, &tiered.topic, tiered.remote_end - 1)?;
-    let (at, idle_kib) = (node.at, machine::resident_kib(node.pid));
+    let at = node.at;
+    let idle_kib = machine::resident_kib(node.pid);
     machine::reset_peak(node.pid)?;
     load::start_copying(at, &backlog)?;
     // Each reader starts when the previous reader is more than the cache size ahead. So they share no chunks
@@ -82,7 +83,8 @@ pub fn on_s3(run: &Run, report: &mut Report) -> io::Result<()> {
         let readers: Vec<_> = (0..READERS_COUNT)
             .map(|_| {
                 let (ahead, is_ahead) = std::sync::mpsc::channel::<()>();
-                let (tiered, mut ahead) = (&tiered, Some(ahead));
+                let tiered = &tiered;
+                let mut ahead = Some(ahead);
                 let pace = move |bytes: u64| {
                     ahead.take_if(|_| bytes >= lead_bytes);
                     bytes < 2 * lead_bytes
@@ -114,17 +116,20 @@ pub fn bytes_per_segment(run: &Run) -> io::Result<f64> {
     until("the metadata topic exists", || connection.list_offset(METADATA_TOPIC, 0, Timestamp(-1)).ok())?;
     let node = restart(node, &topic, -1)?;
     let before_kib = machine::resident_kib(node.pid);
-    let (mut connection, mut rng, now) = (connect(node.at)?, Rng::new(1), Timestamp(clock::wall_ms()));
+    let mut connection = connect(node.at)?;
+    let mut rng = Rng::new(1);
+    let now = Timestamp(clock::wall_ms());
     for first in (0..end).step_by(STEP) {
         let mut batch = BatchBuilder::new(Offset::ZERO);
         for base in (first..first + STEP as i64).map(Offset) {
-            let (id, epochs) =
-                (Uuid::random(&mut rng), vec![EpochStart { epoch: LeaderEpoch(0), start: base }]);
+            let id = Uuid::random(&mut rng);
+            let epochs = vec![EpochStart { epoch: LeaderEpoch(0), start: base }];
             let started = Change::Add(RemoteSegment::new(id, base, base, 1 << 20, now, true, epochs));
             let finished =
                 Change::Update { id, state: SegmentState::CopyFinished, custom_metadata: Vec::new() };
             for change in [started, finished] {
-                let (name, partition) = (topic.name.as_str().into(), PartitionIndex(0));
+                let name = topic.name.as_str().into();
+                let partition = PartitionIndex(0);
                 let record = SegmentRecord { topic: name, topic_id: topic.id, partition, change };
                 batch.append(now, None, Some(&record.encode(1, now)), []);
             }

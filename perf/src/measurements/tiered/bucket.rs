@@ -30,7 +30,8 @@ impl Bucket {
         let latency_ms = Arc::clone(&bucket.latency_ms);
         std::thread::spawn(move || {
             for socket in listener.incoming().flatten() {
-                let (dir, latency_ms) = (dir.clone(), Arc::clone(&latency_ms));
+                let dir = dir.clone();
+                let latency_ms = Arc::clone(&latency_ms);
                 std::thread::spawn(move || serve(&socket, &dir, &latency_ms));
             }
         });
@@ -57,7 +58,8 @@ fn serve(mut socket: &TcpStream, dir: &Path, latency_ms: &AtomicU64) -> io::Resu
             text.split_once(before)?.1.split(|c: char| !c.is_ascii_digit()).next()?.parse::<u64>().ok()
         };
         let mut words = head.split(' ');
-        let (method, target) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+        let method = words.next().unwrap_or_default();
+        let target = words.next().unwrap_or_default();
         let (key, query) = target.split_once('?').unwrap_or((target, ""));
         let path = dir.join(key.replace('/', "_"));
         let mut body = input.by_ref().take(number_after(&head, "\ncontent-length: ").unwrap_or(0));

@@ -48,7 +48,8 @@ fn batch() -> Batch {
 }
 
 pub fn create_topic(at: SocketAddr, partitions: i32, configs: &[(&str, &str)]) -> io::Result<Topic> {
-    let (mut connection, name) = (connect(at)?, format!("tiered-{}", clock::now()));
+    let mut connection = connect(at)?;
+    let name = format!("tiered-{}", clock::now());
     let id = connection.create_topic(&name, partitions, 1, configs).map_err(io::Error::other)?;
     Ok(Topic { name, id, partitions })
 }
@@ -80,7 +81,8 @@ pub fn wait_for(at: SocketAddr, topic: &Topic, timestamp: Timestamp, offset: i64
 impl Tiered {
     /// A topic that keeps less than a segment on the broker.
     pub fn create(run: &Run, at: SocketAddr, partitions: i32) -> io::Result<Topic> {
-        let (segment_size, local_size) = (run.segment_size.to_string(), (run.segment_size / 2).to_string());
+        let segment_size = run.segment_size.to_string();
+        let local_size = (run.segment_size / 2).to_string();
         let configs = [
             ("remote.storage.enable", "true"),
             ("segment.bytes", segment_size.as_str()),
@@ -104,7 +106,8 @@ impl Tiered {
     pub fn catch_up(&self, at: SocketAddr, mut pace: impl FnMut(u64) -> bool) -> io::Result<Outcome> {
         let mut connection = connect(at)?;
         let mut next = vec![0_i64; self.topic.partitions as usize];
-        let (mut outcome, began) = (Outcome::default(), clock::now());
+        let mut outcome = Outcome::default();
+        let began = clock::now();
         let mut progressed_at = began;
         while next.iter().any(|offset| *offset < self.remote_end) && pace(outcome.bytes) {
             let lagging = (0..).zip(&next).filter(|(_, offset)| **offset < self.remote_end);
@@ -126,7 +129,8 @@ impl Tiered {
                 }],
                 ..FetchRequest::default()
             };
-            let (sent_at, mut bytes) = (clock::now(), 0);
+            let sent_at = clock::now();
+            let mut bytes = 0;
             let response = connection.call(&request, FETCH_VERSION).map_err(io::Error::other)?;
             for entry in response.responses.iter().flat_map(|topic| &topic.partitions) {
                 if entry.error_code != 0 {
@@ -135,8 +139,8 @@ impl Tiered {
                         entry.error_code
                     )));
                 }
-                let (next, mut records) =
-                    (&mut next[entry.partition_index as usize], entry.records.as_deref().unwrap_or_default());
+                let next = &mut next[entry.partition_index as usize];
+                let mut records = entry.records.as_deref().unwrap_or_default();
                 while let Ok(place) = BatchBounds::parse(records)
                     && let Some(rest) = records.get(place.size as usize..)
                 {
@@ -146,7 +150,9 @@ impl Tiered {
                             place.base
                         )));
                     }
-                    (*next, records, bytes) = (place.last.0 + 1, rest, bytes + u64::from(place.size));
+                    *next = place.last.0 + 1;
+                    records = rest;
+                    bytes = bytes + u64::from(place.size);
                 }
             }
             let now = clock::now();
@@ -164,7 +170,8 @@ impl Tiered {
     /// Repeats the catch-up at a fixed rate until `is_over`. Returns the rate achieved.
     fn read_until(&self, at: SocketAddr, is_over: &AtomicBool) -> io::Result<f64> {
         sys::never_preempt()?;
-        let (began, mut total) = (clock::now(), 0_u64);
+        let began = clock::now();
+        let mut total = 0_u64;
         while !is_over.load(Ordering::Relaxed) {
             let pace = |bytes: u64| {
                 let ahead = (total + bytes) as f64 / READ_BYTES_PER_SECOND - clock::seconds_since(began);

@@ -65,7 +65,8 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     report.goal("remote segment", "resident_bytes", Against::Nothing, AtMost(300.0));
     // A new replica copies only the local tail.
     report.goal("new replica", "copied_mib", Against::Own("leader_local_mib"), AtMost(1.0));
-    let (own, store) = (Cpus::current()?, run.setup.dir.join("store"));
+    let own = Cpus::current()?;
+    let store = run.setup.dir.join("store");
     let mut brokers = Vec::new();
     for server in run.setup.brokers() {
         let mut plan = run.setup.plan(server.name(), Some(SERVER_CPU))?;

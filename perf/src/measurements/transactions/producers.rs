@@ -61,14 +61,17 @@ pub(crate) fn load(
 }
 
 fn run(at: SocketAddr, topic: &str, count: usize, seconds: f64) -> io::Result<(Outcome, Outcome)> {
-    let (epoll, mut connection) = (Epoll::new()?, connect(at)?);
+    let epoll = Epoll::new()?;
+    let mut connection = connect(at)?;
     let init = |number| {
         let pipe = Pipe::connect(at, &epoll, number, vec![Vec::new()])?;
         Producer::init(&mut connection, pipe, topic, number)
     };
     let mut producers = (0..count).map(init).collect::<io::Result<Vec<_>>>()?;
-    let (mut commits, mut transactions) = (Outcome::default(), Outcome::default());
-    let (mut ready, mut retries) = (vec![Ready::NONE; count], VecDeque::<(u64, usize)>::new());
+    let mut commits = Outcome::default();
+    let mut transactions = Outcome::default();
+    let mut ready = vec![Ready::NONE; count];
+    let mut retries = VecDeque::<(u64, usize)>::new();
     let begin = clock::now();
     let end = begin + (seconds * SECOND as f64) as u64;
     for producer in &mut producers {
@@ -166,7 +169,8 @@ impl<'a> Producer<'a> {
     }
 
     fn produce(&self) -> Vec<u8> {
-        let (id, epoch) = (ProducerId(self.identity.0), ProducerEpoch(self.identity.1));
+        let id = ProducerId(self.identity.0);
+        let epoch = ProducerEpoch(self.identity.1);
         let mut batch = BatchBuilder::new(Offset(0)).producer(id, epoch, self.sequence).transactional(true);
         batch.append(Timestamp(clock::wall_ms()), None, Some(&[b'v'; 100]), []);
         let partition_data =
@@ -202,7 +206,8 @@ impl<'a> Producer<'a> {
                 let response = decode::<EndTxnRequest<'_>>(response, END_TXN_VERSION)?;
                 let identity = (response.producer_id, response.producer_epoch);
                 if response.error_code == 0 && identity != self.identity {
-                    (self.identity, self.sequence) = (identity, 0);
+                    self.identity = identity;
+                    self.sequence = 0;
                 }
                 code = Some(response.error_code);
             } else {

@@ -105,7 +105,9 @@ impl Drop for BareCluster {
 
 /// Accepts the followers on the port after `port`, then serves clients until a follower disconnects.
 pub fn lead(port: u16, dir: PathBuf, link: Link) -> io::Result<()> {
-    let (mut logs, epoll, mut peers) = (Logs::new(dir)?, Epoll::new()?, Vec::new());
+    let mut logs = Logs::new(dir)?;
+    let epoll = Epoll::new()?;
+    let mut peers = Vec::new();
     let accept = |listener: &TcpListener, peers: &mut Vec<Option<Peer>>| {
         let peer = Peer::new(listener.accept()?.0)?;
         epoll.add(&peer.stream, peers.len()).map(|()| peers.push(Some(peer)))
@@ -116,8 +118,11 @@ pub fn lead(port: u16, dir: PathBuf, link: Link) -> io::Result<()> {
     let clients = TcpListener::bind(("127.0.0.1", port))?;
     epoll.add(&clients, LISTENER)?;
     // Counts of batches: acknowledged <= fetched <= sent.
-    let (mut acknowledged, mut fetched, mut sent) = (0, [0; FOLLOWERS_COUNT], [0; FOLLOWERS_COUNT]);
-    let (mut pending, mut ready) = (VecDeque::new(), [Ready::NONE; 64]);
+    let mut acknowledged = 0;
+    let mut fetched = [0; FOLLOWERS_COUNT];
+    let mut sent = [0; FOLLOWERS_COUNT];
+    let mut pending = VecDeque::new();
+    let mut ready = [Ready::NONE; 64];
     loop {
         for token in epoll.wait(&mut ready, -1)?.iter().map(Ready::token) {
             if token == LISTENER {
@@ -131,7 +136,8 @@ pub fn lead(port: u16, dir: PathBuf, link: Link) -> io::Result<()> {
                     return Ok(());
                 }
                 let (id, topic, partition, batch) = decode_produce(frame)?;
-                let ((file, position), mut response) = (logs.append(partition, batch)?, Vec::new());
+                let (file, position) = logs.append(partition, batch)?;
+                let mut response = Vec::new();
                 put_produce_response(&mut response, id, topic, partition, 0)?;
                 pending.push_back(Pending { token, response, partition, file, position, size: batch.len() });
                 Ok(())
@@ -162,8 +168,10 @@ pub fn lead(port: u16, dir: PathBuf, link: Link) -> io::Result<()> {
 /// Follows the leader whose client port is `port`, until it disconnects.
 pub fn follow(port: u16, dir: PathBuf, link: Link) -> io::Result<()> {
     let connect = || TcpStream::connect((link.leader, port.saturating_add(1))).ok();
-    let (mut logs, mut leader) = (Logs::new(dir)?, Peer::new(until("the bare leader listens", connect)?)?);
-    let (mut written, mut fetched) = (0_usize, 0);
+    let mut logs = Logs::new(dir)?;
+    let mut leader = Peer::new(until("the bare leader listens", connect)?)?;
+    let mut written = 0_usize;
+    let mut fetched = 0;
     while leader.read(|frame| {
         let (partition, batch) = frame.split_first_chunk().ok_or(io::ErrorKind::InvalidData)?;
         logs.append(i32::from_be_bytes(*partition), batch).map(|_| written += 1)
@@ -257,10 +265,12 @@ mod tests {
     #[test]
     fn acknowledged_batches_are_on_all_replicas() {
         for is_pushing in [false, true] {
-            let (port, link) = (free_port().unwrap(), Link { is_pushing, ..FETCHING_ON_LOOPBACK });
+            let port = free_port().unwrap();
+            let link = Link { is_pushing, ..FETCHING_ON_LOOPBACK };
             let dir = temporary_dir(port);
             for name in ["a", "b", "c"] {
-                let (dir, serve) = (dir.join(name), if name == "a" { lead } else { follow });
+                let dir = dir.join(name);
+                let serve = if name == "a" { lead } else { follow };
                 std::thread::spawn(move || serve(port, dir, link));
             }
             let at = connect(port).peer_addr().unwrap();
@@ -274,10 +284,12 @@ mod tests {
 
     #[test]
     fn pushing_leader_sends_to_followers_that_have_acknowledged_nothing() {
-        let (port, link) = (free_port().unwrap(), Link { is_pushing: true, ..FETCHING_ON_LOOPBACK });
+        let port = free_port().unwrap();
+        let link = Link { is_pushing: true, ..FETCHING_ON_LOOPBACK };
         std::thread::spawn(move || lead(port, temporary_dir(port), link));
         let mut followers = [(); FOLLOWERS_COUNT].map(|()| Peer::new(connect(port + 1)).unwrap());
-        let (mut client, request) = (connect(port), ProduceFrame::new(&topic(), 0, &Batch::new(1, 100)));
+        let mut client = connect(port);
+        let request = ProduceFrame::new(&topic(), 0, &Batch::new(1, 100));
         for _ in 0..3 {
             client.write_all(request.bytes()).unwrap();
             for follower in &mut followers {

@@ -34,7 +34,8 @@ pub fn handle(topics: &mut Topics, frame: &[u8], out: &mut Vec<u8>) -> io::Resul
     let reader = &mut Reader::new(frame);
     let header = RequestHeader::decode(reader).map_err(io::Error::other)?;
     let key = ApiKey::try_from(header.key).map_err(io::Error::other)?;
-    let (version, id) = (header.version, header.correlation_id);
+    let version = header.version;
+    let id = header.correlation_id;
     match key {
         ApiKey::ApiVersions => {
             let listed = SUPPORTED_APIS.iter().map(|&(key, version)| ApiVersion {

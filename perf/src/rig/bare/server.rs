@@ -268,7 +268,8 @@ fn produce(
     let (id, topic_id, partition, records) = decode_produce(&connection.input[frame])?;
     let batch = BatchView::parse(records).map_err(|_| io::Error::other("no batch"))?;
     batch.check_crc().map_err(|_| io::Error::other("a batch with another CRC"))?;
-    let (at, len) = (batch.bytes().as_ptr() as usize - connection.input.as_ptr() as usize, batch.total_len());
+    let at = batch.bytes().as_ptr() as usize - connection.input.as_ptr() as usize;
+    let len = batch.total_len();
     let record_count = batch.record_count();
     let (topic, number, found) = topics.by_id(topic_id, partition)?;
     let (base_offset, is_first) = found.queue(&mut connection.input[at..at + len], record_count, token, at);

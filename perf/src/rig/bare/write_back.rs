@@ -41,7 +41,8 @@ impl WriteBack {
         let now = clock::now();
         if now >= self.window_end {
             self.was_too_fast = self.window_size > WINDOW_SIZE_MAX && now < self.window_end + WINDOW;
-            (self.window_end, self.window_size) = (now + WINDOW, 0);
+            self.window_end = now + WINDOW;
+            self.window_size = 0;
         }
         self.window_size += chunks.end - chunks.start;
         if !self.was_too_fast && self.window_size <= WINDOW_SIZE_MAX {

@@ -97,7 +97,8 @@ impl<'a> Options<'a> {
     }
 
     fn allowed(self, name: &str, property: &str) -> Result<&'a str, String> {
-        let (value, list) = (self.required(name)?, self.environment.properties.get(property));
+        let value = self.required(name)?;
+        let list = self.environment.properties.get(property);
         let is_allowed = list.is_some_and(|list| list.split(',').any(|item| item.trim() == value));
         is_allowed
             .then_some(value)

@@ -61,7 +61,8 @@ impl File {
     pub fn parse(path: &str, text: &str, properties: &BTreeMap<String, String>) -> Result<Self, Error> {
         let mut parser = Parser::new(text.trim_start_matches('\u{feff}'));
         parser.properties = Some(properties);
-        let (mut sections, mut unexpanded) = (BTreeMap::new(), BTreeMap::new());
+        let mut sections = BTreeMap::new();
+        let mut unexpanded = BTreeMap::new();
         loop {
             let name = match parser.next()? {
                 Token::End => return Ok(Self { path: path.to_owned(), sections, unexpanded }),
@@ -152,7 +153,8 @@ impl<'a> Parser<'a> {
 
     fn expand(&self, value: String) -> Result<String, Error> {
         let Some(properties) = self.properties else { return Ok(value) };
-        let (mut expanded, mut rest) = (String::new(), value.as_str());
+        let mut expanded = String::new();
+        let mut rest = value.as_str();
         while let Some((before, after)) = rest.split_once("${")
             && let Some((name, tail)) = after.split_once('}')
         {

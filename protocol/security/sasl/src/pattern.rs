@@ -104,7 +104,8 @@ impl<'a> Translator<'a> {
 
     /// Translates a character class, whose `[` has been consumed.
     fn class(&mut self, depth: usize) -> Option<String> {
-        let (start, mut members) = (if self.eat("^") { "[^" } else { "[" }, String::new());
+        let start = if self.eat("^") { "[^" } else { "[" };
+        let mut members = String::new();
         loop {
             let member = match self.next_token().filter(|_| depth < CLASS_DEPTH_MAX)? {
                 ']' if !members.is_empty() => return Some(format!("{start}{members}]")),
@@ -272,7 +273,8 @@ impl<'a> Translator<'a> {
 
 /// Replaces the quoted text from `\Q` to `\E`, or to the end of the pattern, with code point escapes.
 fn unquoted(pattern: &str) -> String {
-    let (mut out, mut chars) = (String::new(), pattern.chars());
+    let mut out = String::new();
+    let mut chars = pattern.chars();
     while let Some(c) = chars.next() {
         match if c == '\\' { chars.next() } else { None } {
             Some('Q') => {

@@ -29,7 +29,8 @@ impl TokenKey {
     /// PBKDF2 of the token's password. It takes milliseconds, so a shard runs it in a job.
     #[must_use]
     pub fn credential(&self, id: &str, hash: Hash, salt: &[u8]) -> Credential {
-        let (password, iterations) = (Secret::new(password(self.hmac(id).expose())), *ITERATIONS.start());
+        let password = Secret::new(password(self.hmac(id).expose()));
+        let iterations = *ITERATIONS.start();
         hash.credential(&hash.salted_password(&password, salt, iterations), salt, iterations)
     }
 }

@@ -215,7 +215,8 @@ impl Client {
         }
         let seconds = head.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
         let cookie = head.headers().get(SET_COOKIE).and_then(|value| value.to_str().ok()?.split(';').next());
-        let (retry_after, cookie) = (seconds.map(Duration::from_secs), cookie.map(str::to_owned));
+        let retry_after = seconds.map(Duration::from_secs);
+        let cookie = cookie.map(str::to_owned);
         let location = head.headers().get(LOCATION).and_then(|value| Some(value.to_str().ok()?.to_owned()));
         Ok(Response { status: head.status().as_u16(), body, retry_after, cookie, location })
     }
@@ -293,7 +294,8 @@ fn encode(
         request = request.header("content-length", body.len());
     }
     let mut call = Call::new(request.body(())?)?.proceed();
-    let (mut bytes, mut buffer) = (Vec::new(), vec![0; UNPARSED_SIZE_MAX]);
+    let mut bytes = Vec::new();
+    let mut buffer = vec![0; UNPARSED_SIZE_MAX];
     while !call.can_proceed() {
         let size = call.write(&mut buffer)?;
         bytes.extend_from_slice(&buffer[..size]);

@@ -181,7 +181,9 @@ pub fn words(variable: &str, options: &str) -> Vec<String> {
     if !variable.contains("JAVA") {
         return options.split_whitespace().map(str::to_owned).collect();
     }
-    let (mut words, mut word, mut quote) = (Vec::new(), String::new(), None);
+    let mut words = Vec::new();
+    let mut word = String::new();
+    let mut quote = None;
     for c in options.chars().chain([' ']) {
         match (quote, c) {
             (None, '"' | '\'') => quote = Some(c),
@@ -203,7 +205,8 @@ pub(crate) fn properties(variable: &str, options: &str) -> BTreeMap<String, Stri
 /// Parses the subset of the properties format that algorithm lists need. They contain no escapes.
 fn security_properties(text: &str) -> BTreeMap<String, String> {
     let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| !line.starts_with(['#', '!'])).collect();
-    let (text, separators) = (lines.join("\n").replace("\\\n", ""), ['=', ':', ' ', '\t']);
+    let text = lines.join("\n").replace("\\\n", "");
+    let separators = ['=', ':', ' ', '\t'];
     let pairs = text.lines().filter_map(|line| line.split_once(separators));
     pairs.map(|(key, value)| (key.to_owned(), value.trim_start_matches(separators).to_owned())).collect()
 }

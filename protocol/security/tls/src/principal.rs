@@ -37,7 +37,8 @@ struct Rule {
 
 impl MappingRules {
     pub fn parse(text: &str) -> Result<Self, String> {
-        let (mut rules, mut rest) = (Vec::new(), text.trim());
+        let mut rules = Vec::new();
+        let mut rest = text.trim();
         while !rest.is_empty() {
             let number = rules.len() + 1;
             let malformed = || format!("rule {number} is neither DEFAULT nor RULE:pattern/replacement/[L|U]");
@@ -53,7 +54,9 @@ impl MappingRules {
                     |text: &str| Regex::new(text).map_err(|error| format!("rule {number}: {error}"));
                 let pattern = from_java(pattern)
                     .ok_or_else(|| format!("rule {number}: the pattern is malformed or not supported"))?;
-                let (pattern, whole) = (compile(&pattern)?, compile(&format!("\\A(?:{pattern})\\z"))?);
+                let anchored = format!("\\A(?:{pattern})\\z");
+                let pattern = compile(&pattern)?;
+                let whole = compile(&anchored)?;
                 rules.push(Some(Rule { whole, pattern, replacement: replacement.to_owned(), case }));
                 rest = &after[usize::from(case.is_some())..];
             }
@@ -82,7 +85,9 @@ impl MappingRules {
 impl Rule {
     /// Java's `replaceAll`, which also replaces an empty match right after another match.
     fn replace_all(&self, subject: &str) -> Option<String> {
-        let (mut name, mut copied, mut from) = (String::new(), 0, 0);
+        let mut name = String::new();
+        let mut copied = 0;
+        let mut from = 0;
         while from <= subject.len()
             && let Some(captures) = self.pattern.captures_from_pos(subject, from).ok()?
         {
@@ -106,7 +111,8 @@ impl Rule {
         let mut rest = self.replacement.as_str();
         while let Some((before, after)) = rest.find(['$', '\\']).map(|at| rest.split_at(at)) {
             name.push_str(before);
-            let (is_escape, after) = (after.starts_with('\\'), &after[1..]);
+            let is_escape = after.starts_with('\\');
+            let after = &after[1..];
             if is_escape {
                 let escaped = after.chars().next()?;
                 name.push(escaped);
@@ -164,7 +170,8 @@ fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
         Tag::GeneralString,
         Tag::BmpString,
     ];
-    let (oid, value) = (attribute.attr_type().to_id_string(), attribute.attr_value());
+    let oid = attribute.attr_type().to_id_string();
+    let value = attribute.attr_value();
     let keyword = keyword(&oid);
     let mut out = format!("{}=", keyword.unwrap_or(&oid));
     if keyword.is_none() || !STRINGS.contains(&value.tag()) {

@@ -57,7 +57,8 @@ impl Context {
         if new.settings().trust_store.is_some() && self.settings().trust_store.is_none() {
             return Err("a trust store cannot be added to a listener that was opened without one".into());
         }
-        let (before, after) = (self.identities.len(), new.identities.len());
+        let before = self.identities.len();
+        let after = new.identities.len();
         if before != after {
             return Err(format!("the number of keys in the key store changes from {before} to {after}"));
         }
@@ -82,7 +83,8 @@ impl Context {
 }
 
 fn handshake(mut client: Session, mut server: Session) -> io::Result<()> {
-    let (mut up, mut down) = (VecDeque::new(), VecDeque::new());
+    let mut up = VecDeque::new();
+    let mut down = VecDeque::new();
     let is_done = |result: io::Result<()>| match result {
         Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(false),
         result => result.map(|()| true),

@@ -91,7 +91,8 @@ impl Session {
         mut ciphertext: &[u8],
         mut take: impl FnMut(&[u8]) -> usize,
     ) -> io::Result<()> {
-        let (size, mut plaintext_size) = (ciphertext.len(), 0);
+        let size = ciphertext.len();
+        let mut plaintext_size = 0;
         while !ciphertext.is_empty() && !self.is_closed_by_peer {
             if size - ciphertext.len() > plaintext_size + OVERHEAD_SIZE_MAX {
                 self.deferred = ciphertext.to_vec();

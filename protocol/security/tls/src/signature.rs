@@ -64,7 +64,8 @@ pub fn is_signed_with_pss_key(
     signature: &[u8],
 ) -> Option<bool> {
     let index = PSS_KEY_SCHEMES.iter().position(|known| *known == scheme)?;
-    let (digest, salt_size) = (DIGESTS[index], [32, 48, 64][index]);
+    let digest = DIGESTS[index];
+    let salt_size = [32, 48, 64][index];
     Some(Algorithm::Pss { digest, mask: digest, salt_size }.verifies(key, message, signature))
 }
 
@@ -112,7 +113,8 @@ impl Algorithm {
         // is used only after the call that sets it has succeeded. Digests are static.
         unsafe {
             lc::CRYPTO_library_init();
-            let (key, context) = (lc::EVP_parse_public_key(&raw mut input), lc::EVP_MD_CTX_new());
+            let key = lc::EVP_parse_public_key(&raw mut input);
+            let context = lc::EVP_MD_CTX_new();
             let digest = match self {
                 Self::Rsa(digest) | Self::Pss { digest, .. } | Self::Dsa(digest) | Self::Ecdsa(digest) => {
                     digest()

@@ -162,7 +162,8 @@ impl Verifier {
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
         let own = parse(der)?;
-        let (key, bytes) = (SubjectPublicKeyInfoDer::from(own.public_key().raw), signed.signature());
+        let key = SubjectPublicKeyInfoDer::from(own.public_key().raw);
+        let bytes = signed.signature();
         let is_valid =
             match signature::is_signed_with_pss_key(own.public_key(), signed.scheme, message, bytes) {
                 Some(is_valid) => is_valid,

@@ -119,7 +119,9 @@ impl Authorizer {
     ) -> Decision<'a> {
         // Kafka first authorizes a write to the topic "hardcode", which covers super users and
         // `allow.everyone.if.no.acl.found`.
-        let (operation, resource, name) = (AclOperation::Write, ResourceType::Topic, "hardcode");
+        let operation = AclOperation::Write;
+        let resource = ResourceType::Topic;
+        let name = "hardcode";
         let action = Action { principal, address, operation, resource, name };
         match (self.decide(acls, &action), acls) {
             (decision, Some(acls)) if !decision.is_allowed() => {

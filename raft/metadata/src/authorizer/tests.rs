@@ -31,7 +31,8 @@ fn acl(
 }
 
 fn image(acls: impl IntoIterator<Item = Acl>) -> Image {
-    let (mut image, mut rng) = (Image::empty(), Rng::new(1));
+    let mut image = Image::empty();
+    let mut rng = Rng::new(1);
     for acl in acls {
         image.apply(&Record::Acl { id: Uuid::random(&mut rng), acl: Arc::new(acl) }).unwrap();
     }
@@ -56,7 +57,8 @@ fn allows(image: &Image, action: &Action<'_>) -> bool {
 fn only_an_allow_acl_implies_describe_or_describe_configs() {
     let on = |operation, permission| acl("User:u", "*", (LITERAL, "abc"), operation, permission);
     for &given in &AclOperation::ALL[2..] {
-        let (allowing, denying) = (image([on(given, ALLOW)]), image([on(All, ALLOW), on(given, DENY)]));
+        let allowing = image([on(given, ALLOW)]);
+        let denying = image([on(All, ALLOW), on(given, DENY)]);
         for &wanted in &AclOperation::ALL[3..] {
             let is_named = given == All || given == wanted;
             let is_implied = matches!(
@@ -121,8 +123,8 @@ fn patterns_and_principals_match_as_in_kafka() {
 #[test]
 fn super_users_always_pass_and_allow_everyone_applies_only_to_resources_without_acls() {
     let read = action("10.0.0.1", Read, "abc");
-    let (open, root) =
-        (authorizer(&[(ALLOW_EVERYONE, "TRUE")]), authorizer(&[(SUPER_USERS, "User:v; User:u;")]));
+    let open = authorizer(&[(ALLOW_EVERYONE, "TRUE")]);
+    let root = authorizer(&[(SUPER_USERS, "User:v; User:u;")]);
     let others = image([acl("User:v", "somehost", (PREFIXED, "a"), Write, ALLOW)]).acl_index;
     assert_eq!(open.decide(None, &read), Decision::NotReady);
     assert_eq!(open.decide(Some(&others), &read), Decision::DefaultDeny);
@@ -164,11 +166,14 @@ fn the_index_agrees_with_a_scan_while_acls_come_and_go() {
     fn pick<T: Copy>(rng: &mut Rng, all: &[T]) -> T {
         all[rng.next_u64() as usize % all.len()]
     }
-    let (rng, mut image) = (&mut Rng::new(7), Image::empty());
-    let (names, open) = (["a", "ab", "abc", "b", "*"], authorizer(&[(ALLOW_EVERYONE, "true")]));
+    let rng = &mut Rng::new(7);
+    let mut image = Image::empty();
+    let names = ["a", "ab", "abc", "b", "*"];
+    let open = authorizer(&[(ALLOW_EVERYONE, "true")]);
     for _ in 0..3000 {
         let id = Uuid([pick(rng, &[1, 2, 3, 4, 5, 6, 7, 8]); 16]);
-        let (before, kept) = (image.clone(), image.acls.get(&id).cloned());
+        let before = image.clone();
+        let kept = image.acls.get(&id).cloned();
         let new = acl(
             pick(rng, &["User:u", "User:v", "User:*"]),
             pick(rng, &["*", "*", "10.0.0.1", "10.0.0.0/8", "11.0.0.0/8", "name"]),
@@ -205,7 +210,8 @@ fn the_index_agrees_with_a_scan_while_acls_come_and_go() {
 fn the_lookups_of_a_check_do_not_grow_with_the_number_of_acls() {
     let cost = |count: u32| {
         let acls = (0..count).flat_map(|n| {
-            let (name, host) = (format!("t{n:05}"), format!("10.0.{}.{}", n / 256, n % 256));
+            let name = format!("t{n:05}");
+            let host = format!("10.0.{}.{}", n / 256, n % 256);
             [
                 acl("User:u", "*", (LITERAL, &name), Read, ALLOW),
                 acl("User:*", "*", (PREFIXED, &name), Read, DENY),

@@ -71,7 +71,8 @@ fn is_pattern(text: &str) -> bool {
 /// Whether every bracket of a regular expression is closed. This catches common mistakes; a pattern that is
 /// wrong in another way is found when it is compiled.
 fn is_balanced(pattern: &str) -> bool {
-    let (mut open, mut in_class) = (0u32, 0u32);
+    let mut open = 0u32;
+    let mut in_class = 0u32;
     let mut chars = pattern.chars();
     while let Some(c) = chars.next() {
         match c {

@@ -54,7 +54,8 @@ impl Layers {
     /// Resolves the layers that `image` has for the node of `file`.
     #[must_use]
     pub fn of_image(file: &StaticConfig, image: &Image) -> Layers {
-        let (none, own) = (Props::new(), image.broker_config(protocol::BrokerId(file.node.id)));
+        let none = Props::new();
+        let own = image.broker_config(protocol::BrokerId(file.node.id));
         Layers::resolve(file, image.cluster_config().unwrap_or(&none), own.unwrap_or(&none))
     }
 
@@ -80,7 +81,8 @@ impl Layers {
         let listeners: Vec<_> =
             node.listeners.iter().filter(|listener| file.node.can_open(listener)).cloned().collect();
         if listeners.len() < node.listeners.len() {
-            let (key, why) = ("listeners".to_owned(), relations::PROTOCOL_OF_FILE);
+            let key = "listeners".to_owned();
+            let why = relations::PROTOCOL_OF_FILE;
             unsupported.push(Unsupported { key, scope: Scope::Broker, why, verdict: Verdict::Warn });
         }
         Layers { cluster, broker, originals, settings, node, listeners, ignored, unsupported }

@@ -289,7 +289,8 @@ impl Table {
 /// Joins the parts of a table at compile time.
 pub(crate) const fn join<const N: usize>(parts: &[&[Key]]) -> [Key; N] {
     let mut all = [Key::new("", Kind::String, DefaultValue::Null); N];
-    let (mut at, mut part) = (0, 0);
+    let mut at = 0;
+    let mut part = 0;
     while part < parts.len() {
         let mut i = 0;
         while i < parts[part].len() {
@@ -309,7 +310,8 @@ pub(crate) const fn sorted<const N: usize>(keys: &[Key; N]) -> [u16; N] {
     let mut order = [0u16; N];
     let mut filled = 0;
     while filled < N {
-        let (mut low, mut high) = (0, filled);
+        let mut low = 0;
+        let mut high = filled;
         while low < high {
             let middle = (low + high) / 2;
             if precedes(keys[order[middle] as usize].name.as_bytes(), keys[filled].name.as_bytes()) {

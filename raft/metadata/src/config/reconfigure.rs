@@ -36,8 +36,8 @@ pub(super) fn check(
     {
         check_pool(pool, now.settings.read(pool), settings.read(pool))?;
     }
-    let (from, to): (i32, i32) =
-        (now.settings.read("log.cleaner.threads"), settings.read("log.cleaner.threads"));
+    let from: i32 = now.settings.read("log.cleaner.threads");
+    let to: i32 = settings.read("log.cleaner.threads");
     if to < from / 2 {
         return reject(&format!(
             "Log cleaner threads cannot be reduced to less than half the current value {from}"

@@ -167,7 +167,8 @@ fn assignor_name(configured: &str) -> &str {
 
 fn check_coordinators(settings: &Settings) -> Result<(), ConfigError> {
     for (key, relation, other) in BOUNDS {
-        let (value, bound): (i64, i64) = (settings.read(key), settings.read(other));
+        let value: i64 = settings.read(key);
+        let bound: i64 = settings.read(other);
         let (holds, words) = match relation {
             AtLeast => (value >= bound, "greater than or equal to"),
             AtMost => (value <= bound, "less than or equal to"),
@@ -364,7 +365,8 @@ fn check_roles(node: &NodeConfig, listener_names: &[String]) -> Result<(), Confi
              controllers or controller.quorum.voters must contain a parseable set of controllers.",
         ));
     }
-    let (id, voters) = (node.id, &node.voters);
+    let id = node.id;
+    let voters = &node.voters;
     let is_voter = voters.iter().any(|voter| voter.id == id);
     let names_in_listeners = listener_names.iter().any(|name| node.is_controller_listener(name));
     if !node.is_controller {

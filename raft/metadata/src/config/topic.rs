@@ -194,7 +194,8 @@ pub(super) fn check(layers: &Layers, before: &Props, after: &Props) -> Result<()
     }
     Settings::parse(&keys::TOPIC, after)?;
     let config = TopicConfig::resolve(layers, after);
-    let (min, max) = (config.min_compaction_lag_ms, config.max_compaction_lag_ms);
+    let min = config.min_compaction_lag_ms;
+    let max = config.max_compaction_lag_ms;
     if min > max {
         return Err(ConfigError::invalid_config(format!(
             "conflict topic config setting min.compaction.lag.ms ({min}) > max.compaction.lag.ms ({max})"

@@ -85,7 +85,9 @@ pub fn error(all: &[Unsupported], least: Verdict, node_id: i32) -> Option<String
     if all.iter().all(|it| it.verdict < least) {
         return None;
     }
-    let (mut causes, mut names, mut commands) = (Vec::new(), Vec::new(), Vec::new());
+    let mut causes = Vec::new();
+    let mut names = Vec::new();
+    let mut commands = Vec::new();
     for it in all.iter().filter(|it| it.verdict > Verdict::Warn) {
         let name = it.key.escape_debug().to_string();
         let entity = match it.scope {

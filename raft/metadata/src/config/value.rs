@@ -319,7 +319,8 @@ pub fn parse_duration_ms(text: &str) -> Option<u64> {
         *rest = after;
         Some(())
     };
-    let (mut days, mut time) = (days, time);
+    let mut days = days;
+    let mut time = time;
     part(&mut days, 'D', 86_400)?;
     part(&mut time, 'H', 3_600)?;
     part(&mut time, 'M', 60)?;

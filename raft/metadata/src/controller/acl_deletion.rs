@@ -105,7 +105,8 @@ impl AclDeletion {
 
     /// Matches one slice; `None` if more remain.
     fn advance(&mut self, state: &Image) -> Option<Result<Outcome, ApiError>> {
-        let (filters, mut spent) = (&self.request.filters, 0);
+        let filters = &self.request.filters;
+        let mut spent = 0;
         while !self.chunk.is_empty() || self.results.len() < filters.len() {
             if self.chunk.is_empty() {
                 if spent >= SLICE_COUNT_MAX {

@@ -502,12 +502,14 @@ impl Response {
             }
             Self::DeleteTopics(r) => {
                 for topic in &mut r.responses {
-                    (topic.error_code, topic.error_message) = (code, None);
+                    topic.error_code = code;
+                    topic.error_message = None;
                 }
             }
             Self::CreatePartitions(r) => {
                 for topic in &mut r.results {
-                    (topic.error_code, topic.error_message) = (code, text.clone());
+                    topic.error_code = code;
+                    topic.error_message = text.clone();
                 }
             }
             Self::AlterPartition(r) => {
@@ -515,13 +517,16 @@ impl Response {
                 r.topics.clear();
             }
             Self::AlterPartitionReassignments(r) => {
-                (r.error_code, r.error_message) = (code, text.clone());
+                r.error_code = code;
+                r.error_message = text.clone();
                 for partition in r.responses.iter_mut().flat_map(|t| &mut t.partitions) {
-                    (partition.error_code, partition.error_message) = (code, text.clone());
+                    partition.error_code = code;
+                    partition.error_message = text.clone();
                 }
             }
             Self::ListPartitionReassignments(r) => {
-                (r.error_code, r.error_message) = (code, text);
+                r.error_code = code;
+                r.error_message = text;
                 r.topics.clear();
             }
             Self::AssignReplicasToDirs(r) => {
@@ -531,7 +536,8 @@ impl Response {
             Self::ElectLeaders(r) => {
                 r.error_code = code;
                 for partition in r.replica_election_results.iter_mut().flat_map(|t| &mut t.partition_result) {
-                    (partition.error_code, partition.error_message) = (code, text.clone());
+                    partition.error_code = code;
+                    partition.error_message = text.clone();
                 }
             }
             Self::AllocateProducerIds(r) => {
@@ -542,16 +548,19 @@ impl Response {
             }
             Self::IncrementalAlterConfigs(r) => {
                 for resource in &mut r.responses {
-                    (resource.error_code, resource.error_message) = (code, text.clone());
+                    resource.error_code = code;
+                    resource.error_message = text.clone();
                 }
             }
             Self::AlterConfigs(r) => {
                 for resource in &mut r.responses {
-                    (resource.error_code, resource.error_message) = (code, text.clone());
+                    resource.error_code = code;
+                    resource.error_message = text.clone();
                 }
             }
             Self::UpdateFeatures(r) => {
-                (r.error_code, r.error_message) = (code, text);
+                r.error_code = code;
+                r.error_message = text;
                 r.results.clear();
             }
             Self::CreateDelegationToken(r) => *r = failed_creation(error),
@@ -559,23 +568,27 @@ impl Response {
             Self::ExpireDelegationToken(r) => (r.error_code, r.expiry_timestamp_ms) = (code, 0),
             Self::CreateAcls(r) => {
                 for result in &mut r.results {
-                    (result.error_code, result.error_message) = (code, text.clone());
+                    result.error_code = code;
+                    result.error_message = text.clone();
                 }
             }
             Self::DeleteAcls(r) => {
                 for result in &mut r.filter_results {
-                    (result.error_code, result.error_message) = (code, text.clone());
+                    result.error_code = code;
+                    result.error_message = text.clone();
                     result.matching_acls.clear();
                 }
             }
             Self::AlterUserScramCredentials(r) => {
                 for result in &mut r.results {
-                    (result.error_code, result.error_message) = (code, text.clone());
+                    result.error_code = code;
+                    result.error_message = text.clone();
                 }
             }
             Self::AlterClientQuotas(r) => {
                 for entry in &mut r.entries {
-                    (entry.error_code, entry.error_message) = (code, text.clone());
+                    entry.error_code = code;
+                    entry.error_message = text.clone();
                 }
             }
         }

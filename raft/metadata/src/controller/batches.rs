@@ -17,7 +17,8 @@ pub(super) fn encode(records: &[Record], level: MetadataVersion) -> Result<Vec<V
     // Kafka returns the same error code, and its leader also resigns.
     let error = |text: &'static str| ApiError::new(ErrorCode::UnknownServerError, text);
     let mut batches = Vec::new();
-    let (mut values, mut size): (Vec<Bytes>, usize) = (Vec::with_capacity(records.len()), BATCH_OVERHEAD);
+    let mut values: Vec<Bytes> = Vec::with_capacity(records.len());
+    let mut size: usize = BATCH_OVERHEAD;
     // The last index at which the batch may be split.
     let mut cut = 0;
     for record in records {

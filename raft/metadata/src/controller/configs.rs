@@ -223,7 +223,8 @@ impl Turn<'_> {
         changes: Changes<'_>,
     ) -> Result<Writes, ApiError> {
         let invalid = |text: &'static str| ApiError::new(ErrorCode::InvalidRequest, text);
-        let (file, layers) = (&self.settings.file, &self.active.layers);
+        let file = &self.settings.file;
+        let layers = &self.active.layers;
         let elr = self.state().features.elr_enabled();
         // A request that no broker has validated is validated against this node's static config.
         // `cordoned.log.dirs` has its own check.

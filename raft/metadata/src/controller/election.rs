@@ -140,7 +140,8 @@ impl<'a> Target<'a> {
         let kept = |from: &[BrokerId]| -> Vec<BrokerId> {
             from.iter().copied().filter(|r| !self.removing.contains(r)).collect()
         };
-        let (isr, replicas) = (kept(&self.isr), kept(&self.replicas));
+        let isr = kept(&self.isr);
+        let replicas = kept(&self.replicas);
         // A later reassignment may remove a replica that an earlier one was still adding.
         let adding = kept(&self.adding);
         // If the replication factor shrinks, all remaining replicas must be in the ISR.

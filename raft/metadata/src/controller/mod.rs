@@ -454,7 +454,8 @@ impl Controller {
                 if let Some(active) = &mut self.active {
                     active.maybe_extend_sessions(now.mono);
                     if end > active.committed {
-                        (active.committed, active.progressed_at) = (end, now.mono);
+                        active.committed = end;
+                        active.progressed_at = now.mono;
                     }
                     while let Some((_, size)) = active.uncommitted.pop_front_if(|(upto, _)| *upto <= end) {
                         active.uncommitted_size -= size;

@@ -40,7 +40,8 @@ impl Turn<'_> {
         }
         let user = caller.principal.split_once(':').map_or(caller.principal, |(_, name)| name);
         let Some((payer, rate)) = quota_of(self.state(), KEY, user, caller.client_id) else { return Ok(()) };
-        let (now, most) = (self.now.mono, rate * self.settings.mutation_window_seconds);
+        let now = self.now.mono;
+        let most = rate * self.settings.mutation_window_seconds;
         let buckets = &mut self.active.buckets;
         let full = Bucket { tokens: most, filled_at: now };
         if buckets.len() >= BUCKETS_COUNT_MAX && !payer.client_id.is_empty() && !buckets.contains_key(&payer)
@@ -54,7 +55,8 @@ impl Turn<'_> {
         }
         let bucket = buckets.entry(payer).or_insert(full);
         let grown = bucket.tokens + rate * now.since(bucket.filled_at).as_secs_f64();
-        (bucket.tokens, bucket.filled_at) = (grown.min(most), now);
+        bucket.tokens = grown.min(most);
+        bucket.filled_at = now;
         let is_strict = caller.version >= strict_from;
         let is_rejected = is_strict && bucket.tokens < 0.0;
         if !is_rejected {

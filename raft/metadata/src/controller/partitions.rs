@@ -349,14 +349,16 @@ impl Turn<'_> {
         if !request.topics.is_empty() {
             check_timeout(request.timeout_ms)?;
         }
-        let (mut seen, mut duplicates) = (BTreeSet::new(), BTreeSet::new());
+        let mut seen = BTreeSet::new();
+        let mut duplicates = BTreeSet::new();
         for topic in &request.topics {
             if !seen.insert(&*topic.name) {
                 duplicates.insert(&*topic.name);
             }
         }
         // Check the totals before placement, so that a request cannot force a large allocation.
-        let (mut added, mut replicas) = (0_i64, 0_i64);
+        let mut added = 0_i64;
+        let mut replicas = 0_i64;
         for requested in &request.topics {
             let partitions = self.state().topic_named(&requested.name).map(|topic| &topic.partitions);
             let present = partitions.map_or(0, |partitions| partitions.len());

@@ -69,7 +69,8 @@ pub fn place(
     rng: &mut Rng,
 ) -> Result<Vec<Vec<BrokerId>>, String> {
     let mut by_rack: BTreeMap<Option<String>, Rack> = BTreeMap::new();
-    let (mut total, mut unfenced) = (0usize, 0usize);
+    let mut total = 0usize;
+    let mut unfenced = 0usize;
     for broker in usable {
         let rack = by_rack.entry(broker.rack).or_default();
         total += 1;

@@ -90,7 +90,8 @@ impl ShortSessions {
         let registration = image.brokers.get(&BrokerId(id)).filter(|it| !it.fenced && it.epoch.0 == epoch);
         let Some(registration) = registration else { return };
         let broker = self.brokers.entry(BrokerId(id)).or_default();
-        (broker.silent_since, broker.pending_end) = (now, pending_end);
+        broker.silent_since = now;
+        broker.pending_end = pending_end;
         broker.grace_ms = if registration.in_controlled_shutdown { GRACE_PERIOD_MS_MAX } else { 0 };
         let Some(offset) = offset else { return };
         let is_leaving = matches!(request, Request::BrokerHeartbeat(it) if it.want_shut_down);

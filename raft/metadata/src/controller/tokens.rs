@@ -121,16 +121,18 @@ impl Turn<'_> {
         } else if request.renewers.iter().any(|renewer| renewer.principal_type != "User") {
             Err(ErrorCode::InvalidPrincipalType)
         } else {
-            (response.issue_timestamp_ms, response.expiry_timestamp_ms, response.max_timestamp_ms) =
-                (0, 0, 0);
+            response.issue_timestamp_ms = 0;
+            response.expiry_timestamp_ms = 0;
+            response.max_timestamp_ms = 0;
             self.token_key().cloned().map(|key| (self.new_token(owner, caller.principal, request), key))
         };
         let mut records = Vec::new();
         match created {
             Ok((token, key)) => {
-                (response.issue_timestamp_ms, response.expiry_timestamp_ms) =
-                    (token.issued.0, token.expires.0);
-                (response.max_timestamp_ms, response.token_id) = (token.max.0, own(&token.id));
+                response.issue_timestamp_ms = token.issued.0;
+                response.expiry_timestamp_ms = token.expires.0;
+                response.max_timestamp_ms = token.max.0;
+                response.token_id = own(&token.id);
                 response.hmac = key.hmac(&token.id).expose().to_vec().into();
                 records.push(Record::DelegationToken(Arc::new(token)));
             }
@@ -191,7 +193,8 @@ impl Turn<'_> {
         while self.state().tokens.contains_key(&id) {
             id = Uuid::random(self.rng).to_string();
         }
-        let (issued, fixed) = (self.now.wall, &self.settings.file.fixed);
+        let issued = self.now.wall;
+        let fixed = &self.settings.file.fixed;
         let max = after(issued, limited(request.max_lifetime_ms, fixed.delegation_token_max_lifetime_ms));
         DelegationToken {
             owner,

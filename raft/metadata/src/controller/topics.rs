@@ -39,7 +39,8 @@ impl Turn<'_> {
         if let Some(outcome) = self.maybe_report_window(caller, request) {
             return Ok(outcome);
         }
-        let (mut seen, mut duplicates) = (BTreeSet::new(), BTreeSet::new());
+        let mut seen = BTreeSet::new();
+        let mut duplicates = BTreeSet::new();
         for topic in &request.topics {
             if !seen.insert(&*topic.name) {
                 duplicates.insert(&*topic.name);
@@ -98,7 +99,8 @@ impl Turn<'_> {
     /// Runs before placement, so that a request cannot force a large allocation.
     fn check_totals(&self, topics: &[&CreatableTopic<'_>]) -> Result<(), ApiError> {
         let brokers = self.state().brokers.len() as i64;
-        let (mut partitions, mut replicas) = (0_i64, 0_i64);
+        let mut partitions = 0_i64;
+        let mut replicas = 0_i64;
         for topic in topics {
             let count = match (topic.assignments.len(), topic.num_partitions) {
                 (0, -1) => i64::from(self.settings.default_partitions),
@@ -429,7 +431,8 @@ impl Turn<'_> {
         }
         let mut entries: Vec<(Option<&str>, Uuid, ApiError)> = Vec::new();
         let invalid = |text: &'static str| ApiError::new(ErrorCode::InvalidRequest, text);
-        let (mut names, mut ids) = (Counted::default(), Counted::default());
+        let mut names = Counted::default();
+        let mut ids = Counted::default();
         request.topic_names.iter().for_each(|name| names.add(&**name));
         for topic in &request.topics {
             match (topic.name.as_deref(), topic.topic_id) {

@@ -81,7 +81,8 @@ impl Turn<'_> {
         let Some(topic) = self.state().topic(id).map(Arc::clone) else { return };
         let configs = self.state().topic_config(&topic.name).cloned().unwrap_or_default();
         let delay_ms: i64 = self.active.layers.settings.read("log.segment.delete.delay.ms");
-        let (deleted, now) = (&mut self.active.deleted, self.now.mono);
+        let deleted = &mut self.active.deleted;
+        let now = self.now.mono;
         deleted.partitions_count += topic.partitions.len();
         // Close the undelete window early, so that brokers replay an undeletion before they remove the
         // directories. An unfenced broker does so within one session timeout.

@@ -48,7 +48,8 @@ fn changes(text: &str) -> Vec<Change<'_>> {
 
 #[test]
 fn incremental_alter_configs_validation_matches_kafka() {
-    let (mut seen, mut wrong) = (0, Vec::new());
+    let mut seen = 0;
+    let mut wrong = Vec::new();
     for line in include_str!("../data/alter.tsv").lines().filter(|line| !line.starts_with('#')) {
         let columns: Vec<&str> = line.split('\t').collect();
         let [kind, name, file, existing, change, code, message] = columns[..] else { panic!("{line}") };
@@ -434,7 +435,8 @@ fn a_class_that_would_stop_the_broker_cannot_be_set_but_can_be_deleted() {
 #[test]
 fn a_stored_invalid_slow_request_threshold_is_ignored_and_blocks_no_other_change() {
     const KEY: &str = slow_requests::KEY;
-    let (file, stored) = (load(&format!("{KEY}=7")), props(&format!("{KEY}=1s")));
+    let file = load(&format!("{KEY}=7"));
+    let stored = props(&format!("{KEY}=1s"));
     let layers = Layers::resolve(&file, &stored, &stored);
     for scope in [Scope::Cluster, Scope::Broker] {
         let is_accepted = |text: &str| {

@@ -41,7 +41,8 @@ fn endpoints(endpoints: &[Endpoint]) -> String {
 
 #[test]
 fn static_config_validation_matches_kafka() {
-    let (mut seen, mut wrong) = (0, Vec::new());
+    let mut seen = 0;
+    let mut wrong = Vec::new();
     for line in include_str!("../data/static.tsv").lines().filter(|line| !line.starts_with('#')) {
         let columns: Vec<&str> = line.split('\t').collect();
         let [changes, outcome, expected] = columns[..] else { panic!("{line}") };

@@ -28,7 +28,8 @@ fn config_value_parsing_matches_kafka() {
     let packed: &[u8] = include_bytes!("../data/config-values.tsv.gz");
     let mut table = String::new();
     flate2::read::GzDecoder::new(packed).read_to_string(&mut table).unwrap();
-    let (mut seen, mut wrong) = (0, Vec::new());
+    let mut seen = 0;
+    let mut wrong = Vec::new();
     for line in table.lines().filter(|line| !line.starts_with('#')) {
         let columns: Vec<&str> = line.split('\t').collect();
         let [definition, name, text, outcome, expected] = columns[..] else { panic!("{line}") };

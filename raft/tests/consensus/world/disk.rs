@@ -39,7 +39,8 @@ impl Disk {
             batch.check_crc().expect("good batches are appended");
             assert_eq!(batch.base_offset(), self.end());
             let len = batch.total_len();
-            let (first, next) = (batch.base_offset(), batch.next_offset());
+            let first = batch.base_offset();
+            let next = batch.next_offset();
             self.batches.push(Stored { first, next, bytes: bytes.slice(at..at + len) });
             at += len;
         }

@@ -596,11 +596,13 @@ impl World {
     fn check_logs_match(&self) {
         for (index, a) in self.nodes.iter().enumerate() {
             for b in &self.nodes[index + 1..] {
-                let (start, end) = (a.disk.start.max(b.disk.start), a.disk.end().min(b.disk.end()));
+                let start = a.disk.start.max(b.disk.start);
+                let end = a.disk.end().min(b.disk.end());
                 if start >= end {
                     continue;
                 }
-                let (a, b) = (a.disk.records(start, end), b.disk.records(start, end));
+                let a = a.disk.records(start, end);
+                let b = b.disk.records(start, end);
                 let last_equal = a.iter().zip(&b).rposition(|(a, b)| a.0 == b.0);
                 if let Some(last) = last_equal {
                     assert_eq!(a[..=last], b[..=last], "seed {}: equal epochs, unequal logs", self.seed);

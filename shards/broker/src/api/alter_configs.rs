@@ -174,7 +174,9 @@ fn forward_accepted(cx: &mut Cx<'_>, Alteration { rows, body }: Alteration) -> O
     if rows.iter().all(|row| row.verdict.is_some()) {
         return respond(cx, rows, &Map::default());
     }
-    let (mut reader, version, mut accepted) = (Reader::new(&body), cx.head.version, Vec::new());
+    let mut reader = Reader::new(&body);
+    let version = cx.head.version;
+    let mut accepted = Vec::new();
     let mut verdicts = rows.iter().map(|row| row.verdict.is_none());
     let encoded = if cx.head.key == ApiKey::IncrementalAlterConfigs {
         incremental::IncrementalAlterConfigsRequest::decode(&mut reader, version).map(|mut request| {
@@ -220,7 +222,8 @@ fn check(
     changes: Changes<'_>,
     validate_only: bool,
 ) -> Result<Option<SecurityChange>, Rejection> {
-    let (kind, name) = (ResourceKind(row.kind), row.name.as_str());
+    let kind = ResourceKind(row.kind);
+    let name = row.name.as_str();
     // Validation reveals the broker's config and may open files, so it is not left to the controller to
     // authorize this.
     if kind == ResourceKind::BROKER && !client.allows_cluster(node, AclOperation::AlterConfigs) {
@@ -249,7 +252,8 @@ fn check(
             let none = Props::new();
             let existing = node.image.config(&Resource { kind, name: name.to_owned() }).unwrap_or(&none);
             let elr = node.image.features.elr_enabled();
-            let (file, layers) = (&node.identity.config, &node.layers);
+            let file = &node.identity.config;
+            let layers = &node.layers;
             let writes =
                 alter::alter_broker(file, layers, elr, scope, existing, changes).map_err(to_rejection)?;
             if !writes.iter().any(|(key, _)| affects_security(key)) {
@@ -372,7 +376,8 @@ type Results = Map<(i8, String), (i16, Option<String>)>;
 
 /// Merges the broker's verdicts with the controller's response.
 pub fn finish(cx: &mut Cx<'_>, rows: Vec<Row>, body: &[u8]) -> Outcome {
-    let (mut reader, version) = (Reader::new(body), cx.head.version);
+    let mut reader = Reader::new(body);
+    let version = cx.head.version;
     let mut results = Results::default();
     let mut add = |kind, name: Cow<'_, str>, code, message: Option<Cow<'_, str>>| {
         results.insert((kind, name.into_owned()), (code, message.map(Cow::into_owned)));

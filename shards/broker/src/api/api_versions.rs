@@ -36,7 +36,8 @@ const FINALIZED: [&str; 7] = [
 ];
 
 pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
-    let (node, head) = (&*cx.node, cx.head);
+    let node = &*cx.node;
+    let head = cx.head;
     let kind = node.listener(cx.client.listener).kind;
     let Ok(request) = ApiVersionsRequest::decode(&mut Reader::new(body), head.version) else {
         return Outcome::MALFORMED;

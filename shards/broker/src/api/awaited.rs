@@ -66,7 +66,8 @@ impl Wait {
 
     #[inline(always)]
     fn stamp(&self, now: Mono, node: &Node, trace: &mut Trace) {
-        let (mut from, mut deadline) = (trace.resumed, Mono::NEVER);
+        let mut from = trace.resumed;
+        let mut deadline = Mono::NEVER;
         let awaited = match self {
             Self::Gather(gather) if matches!(gather.head.key, ApiKey::Produce | ApiKey::WriteTxnMarkers) => {
                 if gather.entries_count() > 1 && now.0.saturating_sub(from.0) >= PARTITION_NAMED_AFTER_NS {
@@ -76,7 +77,8 @@ impl Wait {
                     Some(
                         ShardResponse::Produce { progress, .. } | ShardResponse::WriteMarker(_, progress),
                     ) => {
-                        (from, trace.dir) = (progress.written_at, progress.dir);
+                        from = progress.written_at;
+                        trace.dir = progress.dir;
                         let is_known = progress.follower != BrokerId::NONE;
                         Some(if is_known { Awaited::Follower(progress.follower) } else { Awaited::Replicas })
                     }
@@ -87,7 +89,8 @@ impl Wait {
             }
             Self::Fetch(fetch) if fetch.is_reading_remote => Some(Awaited::RemoteStore),
             Self::Fetch(fetch) => {
-                (from, deadline) = (fetch.answered_at, fetch.deadline);
+                from = fetch.answered_at;
+                deadline = fetch.deadline;
                 (fetch.stage == Stage::Waiting).then_some(Awaited::Requested)
             }
             Self::Gather(gather) if gather.head.key == ApiKey::DeleteRecords => {
@@ -130,7 +133,8 @@ fn partition_at(gather: &Gather, index: usize, node: &Node) -> Option<PartitionK
 
 /// The log dir of a replica, as far as a shard that does not own it can tell.
 fn dir_of(key: PartitionKey, node: &Node) -> Option<u16> {
-    let (dirs, partition) = (&node.identity.dirs, node.image.partition(key.topic, key.partition)?);
+    let dirs = &node.identity.dirs;
+    let partition = node.image.partition(key.topic, key.partition)?;
     let named = partition.directory_of(node.identity.id);
     dirs.iter().position(|dir| dirs.len() == 1 || Some(dir.id) == named).map(|index| index as u16)
 }

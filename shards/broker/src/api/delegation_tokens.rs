@@ -44,7 +44,8 @@ pub fn renew(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     if cx.client.may_request_tokens(cx.node) {
         return forward::start(cx, body);
     }
-    let (error_code, expiry_timestamp_ms) = (NOT_ALLOWED.code(), -1);
+    let error_code = NOT_ALLOWED.code();
+    let expiry_timestamp_ms = -1;
     match RenewDelegationTokenRequest::decode(&mut Reader::new(&body), cx.head.version) {
         Ok(_) => {
             cx.respond(RenewDelegationTokenResponse { error_code, expiry_timestamp_ms, ..Default::default() })
@@ -57,7 +58,8 @@ pub fn expire(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     if cx.client.may_request_tokens(cx.node) {
         return forward::start(cx, body);
     }
-    let (error_code, expiry_timestamp_ms) = (NOT_ALLOWED.code(), -1);
+    let error_code = NOT_ALLOWED.code();
+    let expiry_timestamp_ms = -1;
     match ExpireDelegationTokenRequest::decode(&mut Reader::new(&body), cx.head.version) {
         Ok(_) => cx.respond(ExpireDelegationTokenResponse {
             error_code,
@@ -84,8 +86,10 @@ pub fn describe(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 .respond(DescribeDelegationTokenResponse { error_code: code.code(), ..Default::default() });
         }
     };
-    let (image, allows) = (Arc::clone(&cx.node.image), cx.client.detached_authorizer(cx.node));
-    let (principal, throttle_time_ms) = (cx.client.principal.to_string(), cx.client.throttle_ms());
+    let image = Arc::clone(&cx.node.image);
+    let allows = cx.client.detached_authorizer(cx.node);
+    let principal = cx.client.principal.to_string();
+    let throttle_time_ms = cx.client.throttle_ms();
     let request = request.into_owned();
     cx.respond_from_job(JobQueue::Long, move |_, out, version| {
         let owners: Option<BTreeSet<String>> = (request.owners.as_ref()).map(|owners| {
@@ -113,8 +117,8 @@ pub fn reject_describe(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
 
 fn described<'a>(token: &'a DelegationToken, key: &TokenKey, version: i16) -> DescribedDelegationToken<'a> {
     let split = |principal: &'a str| principal.split_once(':').unwrap_or(("User", principal));
-    let (owner, requester) =
-        (split(&token.owner), if version >= 3 { split(&token.requester) } else { ("", "") });
+    let owner = split(&token.owner);
+    let requester = if version >= 3 { split(&token.requester) } else { ("", "") };
     let renewers = token.renewers.iter().map(|renewer| split(renewer)).map(|(kind, name)| {
         DescribedDelegationTokenRenewer { principal_type: kind.into(), principal_name: name.into() }
     });

@@ -43,7 +43,8 @@ pub fn job(
         return None;
     }
     let request = decode(body, version)?.into_owned();
-    let (image, throttle_time_ms) = (Arc::clone(&node.image), client.throttle_ms());
+    let image = Arc::clone(&node.image);
+    let throttle_time_ms = client.throttle_ms();
     client.allows_cluster_quietly(node, AclOperation::Describe).then_some(move |out: &mut Vec<u8>| {
         DescribeAclsResponse { throttle_time_ms, ..describe(&image, &request) }.encode(out, version)
     })

@@ -39,7 +39,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         Ok(filter) => filter,
         Err((code, message)) => return reject(cx, code, message),
     };
-    let (image, throttle_time_ms) = (Arc::clone(&cx.node.image), cx.client.throttle_ms());
+    let image = Arc::clone(&cx.node.image);
+    let throttle_time_ms = cx.client.throttle_ms();
     // The scan runs in a job because thousands of users may each have a quota.
     cx.respond_from_job(JobQueue::Compute, move |_, out, version| {
         let found = image.quotas.iter().filter(|(entity, _)| filter.matches(entity));

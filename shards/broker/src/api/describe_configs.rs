@@ -41,7 +41,8 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let mut resources: Vec<_> =
         request.resources.iter().map(|resource| (resource, denial(cx, resource))).collect();
     resources.sort_by_key(|(_, denial)| denial.is_some());
-    let (node, throttle_ms) = (&*cx.node, cx.client.throttle_ms());
+    let node = &*cx.node;
+    let throttle_ms = cx.client.throttle_ms();
     encode(cx.out, cx.head, |out, version| write(node, &request, &resources, throttle_ms, version, out))
 }
 
@@ -65,7 +66,8 @@ fn write(
     let mut kept: Map<Subject<'_>, Entries> = Map::default();
     let describe = Describe { node, request, version };
     let mut plain_topic = None;
-    let (mut kept_size, mut reread_size) = (0, 0);
+    let mut kept_size = 0;
+    let mut reread_size = 0;
     for &(resource, denial) in resources {
         let name = (resource.resource_type, &*resource.resource_name);
         let subject = match denial {
@@ -157,7 +159,8 @@ impl Describe<'_> {
     /// Patches a topic's overrides into the encoded defaults, since a request may name thousands of topics
     /// that each have an override.
     fn topic(&self, own: &Props, plain: &mut Option<Entries>) -> Result<Entries, EncodeError> {
-        let (file, layers) = (&self.node.identity.config, &*self.node.layers);
+        let file = &self.node.identity.config;
+        let layers = &*self.node.layers;
         let kind = ResourceKind::TOPIC;
         let Some(changes) = describe::describe_topic_changes(file, layers, own) else {
             return self.entries(Subject::Own(kind.0, own));
@@ -187,7 +190,8 @@ impl Describe<'_> {
 
     fn entries(&self, subject: Subject<'_>) -> Result<Entries, EncodeError> {
         let node = self.node;
-        let (file, layers) = (&node.identity.config, &*node.layers);
+        let file = &node.identity.config;
+        let layers = &*node.layers;
         let (kind, described) = match subject {
             Subject::Broker => (ResourceKind::BROKER, describe::describe_broker(file, layers)),
             Subject::AllBrokers => (ResourceKind::BROKER, describe::describe_cluster_default(file, layers)),
@@ -198,7 +202,9 @@ impl Describe<'_> {
                 kind => (kind, describe::describe_client_metrics(own)),
             },
         };
-        let (mut bytes, mut ends, mut by_name) = (Vec::new(), Vec::new(), Map::default());
+        let mut bytes = Vec::new();
+        let mut ends = Vec::new();
+        let mut by_name = Map::default();
         for entry in described {
             by_name.insert(entry.name.clone(), ends.len());
             self.encode(kind, entry, &mut bytes)?;

@@ -112,7 +112,8 @@ fn dirs(cx: &Cx<'_>) -> Vec<Dir> {
 /// A broker with any stall reports an error for all log dirs, since the requester cannot tell which shard and
 /// log dir its partitions have here.
 fn probe(cx: &mut Cx<'_>) -> Outcome {
-    let (mut dirs, core) = (dirs(cx), cx.node.core.0);
+    let mut dirs = dirs(cx);
+    let core = cx.node.core.0;
     let identity = &cx.node.identity;
     // Waiting until a shard is stuck would let two followers that stall together rely on each other.
     let is_stalled = |shard| identity.shared.loads.is_stalled(CoreId(shard), cx.now.mono);
@@ -135,7 +136,8 @@ fn probe(cx: &mut Cx<'_>) -> Outcome {
 }
 
 fn list_strays(cx: &mut Cx<'_>, with_ends: bool) -> Outcome {
-    let (dirs, throttle_time_ms) = (responsive_dirs(cx), cx.client.throttle_ms());
+    let dirs = responsive_dirs(cx);
+    let throttle_time_ms = cx.client.throttle_ms();
     let stores = cx.node.validator.clone();
     cx.respond_from_job(JobQueue::Long, move |disk, out, version| {
         let results = dirs.iter().map(|dir| {
@@ -145,8 +147,8 @@ fn list_strays(cx: &mut Cx<'_>, with_ends: bool) -> Outcome {
             let describe = |Stray { name, topic_id, size_bytes }| {
                 let end = with_ends.then(|| strays::end(disk, &dir.path.join(&name)).ok()).flatten();
                 let (end_offset, leader_epoch) = end.map_or((-1, -1), |(end, epoch)| (end.0, epoch.0));
-                let (topic_id, size) =
-                    (topic_id.unwrap_or(Uuid::ZERO), size_bytes.try_into().unwrap_or(i64::MAX));
+                let topic_id = topic_id.unwrap_or(Uuid::ZERO);
+                let size = size_bytes.try_into().unwrap_or(i64::MAX);
                 DescribeLogDirsStray { name: name.into(), topic_id, size, end_offset, leader_epoch }
             };
             let strays = Some(found.into_iter().map(describe).collect());
@@ -169,7 +171,8 @@ fn responsive_dirs(cx: &Cx<'_>) -> Vec<Dir> {
 }
 
 fn count_deleted(cx: &mut Cx<'_>) -> Outcome {
-    let (dirs, throttle_time_ms) = (responsive_dirs(cx), cx.client.throttle_ms());
+    let dirs = responsive_dirs(cx);
+    let throttle_time_ms = cx.client.throttle_ms();
     cx.respond_from_job(JobQueue::Long, move |disk, out, version| {
         let results = dirs.iter().map(|dir| {
             match dir.is_online.then(|| sizes::deleted_bytes(disk, &dir.path).ok()).flatten() {
@@ -186,7 +189,9 @@ fn count_deleted(cx: &mut Cx<'_>) -> Outcome {
 
 /// `name` is a partition directory in any online log dir.
 fn measure(cx: &mut Cx<'_>, name: &str, offsets: Range<Offset>) -> Outcome {
-    let (dirs, throttle_time_ms, name) = (responsive_dirs(cx), cx.client.throttle_ms(), name.to_owned());
+    let dirs = responsive_dirs(cx);
+    let throttle_time_ms = cx.client.throttle_ms();
+    let name = name.to_owned();
     let failure =
         |error: ErrorCode| DescribeLogDirsResponse { error_code: error.code(), ..Default::default() };
     if name.contains('/') || DirName::parse(&name).is_none() {
@@ -231,13 +236,15 @@ fn long(bytes: u64) -> i64 {
 }
 
 fn offline<'a>(dir: &Dir) -> DescribeLogDirsResult<'a> {
-    let (error_code, log_dir) = (ErrorCode::KafkaStorageError.code(), log_dir_name(&dir.path).into());
+    let error_code = ErrorCode::KafkaStorageError.code();
+    let log_dir = log_dir_name(&dir.path).into();
     DescribeLogDirsResult { error_code, log_dir, ..Default::default() }
 }
 
 /// Starts the job that encodes the response, once every shard has returned its log sizes.
 fn finish(cx: &mut Cx<'_>, mut logs: Vec<LogSize>) -> Outcome {
-    let (dirs, throttle_time_ms) = (dirs(cx), cx.client.throttle_ms());
+    let dirs = dirs(cx);
+    let throttle_time_ms = cx.client.throttle_ms();
     cx.respond_from_job(JobQueue::File, move |disk, out, version| {
         let results = results(disk, &dirs, &mut logs);
         DescribeLogDirsResponse { throttle_time_ms, results, ..Default::default() }.encode(out, version)

@@ -32,7 +32,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let image = Arc::clone(&cx.node.image);
     let limit = identity.config.fixed.max_request_partition_size_limit.min(request.response_partition_limit);
     let page = Page { image: &image, listener: &listener.name, limit: limit.max(1) };
-    let (client, node) = (&*cx.client, &*cx.node);
+    let client = &*cx.client;
+    let node = &*cx.node;
     let operations = |name: &str| {
         let may_describe = match request.topics.is_empty() {
             true => client.allows_quietly(node, AclOperation::Describe, ResourceType::Topic, name),

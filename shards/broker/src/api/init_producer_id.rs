@@ -24,7 +24,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = InitProducerIdRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::MALFORMED;
     };
-    let (client, node) = (&*cx.client, &*cx.node);
+    let client = &*cx.client;
+    let node = &*cx.node;
     let writes = |resource, name: &str| client.allows(node, AclOperation::Write, resource, name);
     let may_prepare = |id: &str| {
         let operation = AclOperation::TwoPhaseCommit;

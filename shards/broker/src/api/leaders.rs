@@ -37,7 +37,8 @@ impl<'a> Leaders<'a> {
         endpoint: fn(i32, &'a str, i32, Option<&'a str>) -> T,
     ) -> Vec<T> {
         let of = |id: BrokerId| {
-            let (broker, at) = (self.image.brokers.get(&id)?, self.image.endpoint(id, listener)?);
+            let broker = self.image.brokers.get(&id)?;
+            let at = self.image.endpoint(id, listener)?;
             Some(endpoint(id.0, &at.host, i32::from(at.port), broker.rack.as_deref()))
         };
         if self.named.is_empty() { Vec::new() } else { self.named.iter().copied().filter_map(of).collect() }

@@ -49,7 +49,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     if kinds.is_empty() {
         kinds.extend(served);
     }
-    let (image, throttle_time_ms) = (Arc::clone(&cx.node.image), cx.client.throttle_ms());
+    let image = Arc::clone(&cx.node.image);
+    let throttle_time_ms = cx.client.throttle_ms();
     cx.respond_from_job(JobQueue::Compute, move |_, out, version| {
         let config_resources = kinds.iter().flat_map(|kind| named(&image, *kind)).collect();
         let response =

@@ -49,7 +49,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     };
     let any_replica = request.replica_id == DEBUGGING;
     let mut gather = cx.waiting.gather(cx.head, finish);
-    let (client, node) = (&*cx.client, &*cx.node);
+    let client = &*cx.client;
+    let node = &*cx.node;
     let describes = |topic: &&ListOffsetsTopic<'_>| {
         client.allows(node, AclOperation::Describe, ResourceType::Topic, &topic.name)
     };
@@ -123,7 +124,8 @@ fn by_topic<'a>(
     }
     for (name, rows) in &mut topics {
         // The name may be long, and a sort compares often.
-        let (hash, buckets) = (java::hash_code(name), buckets(rows.len()));
+        let hash = java::hash_code(name);
+        let buckets = buckets(rows.len());
         rows.sort_by_key(|(partition, _)| hash_order(hash, partition.partition_index, buckets));
     }
     java::sort_as_scala_map(&mut topics, |(name, _)| name);

@@ -49,10 +49,12 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         controller_id: any_alive_broker(cx.node).0,
         ..Default::default()
     };
-    let (client, node) = (&*cx.client, &*cx.node);
+    let client = &*cx.client;
+    let node = &*cx.node;
     let allows = |operation, name: &str| client.allows(node, operation, ResourceType::Topic, name);
     let describes = |topic: &&Arc<Topic>| allows(AclOperation::Describe, &topic.name);
-    let (mut missing, mut denied) = (Vec::new(), Vec::new());
+    let mut missing = Vec::new();
+    let mut denied = Vec::new();
     match requested {
         RequestedTopics::All => {
             let is_listed = |topic: &&Arc<Topic>| {
@@ -104,7 +106,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         is_internal: topics::is_internal(name),
         ..Default::default()
     }));
-    let (client, node) = (&*cx.client, &*cx.node);
+    let client = &*cx.client;
+    let node = &*cx.node;
     if request.include_topic_authorized_operations {
         // An unknown topic id has no topic name, so its authorized operations cannot be computed.
         for topic in &mut response.topics {

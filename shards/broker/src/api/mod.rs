@@ -264,7 +264,8 @@ impl Cx<'_> {
         dir: Option<u16>,
         write: impl FnOnce(&dyn Disk, &mut Vec<u8>, i16) -> Result<(), EncodeError> + Send + 'static,
     ) -> Outcome {
-        let (request, version) = (self.request, self.head.version);
+        let request = self.request;
+        let version = self.head.version;
         self.effects.dir_job(queue, dir, move |disk| {
             let mut body = Vec::new();
             let written = write(disk, &mut body, version);

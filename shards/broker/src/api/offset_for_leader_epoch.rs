@@ -26,7 +26,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::MALFORMED;
     };
     let mut gather = cx.waiting.gather(cx.head, finish);
-    let (client, node) = (&*cx.client, &*cx.node);
+    let client = &*cx.client;
+    let node = &*cx.node;
     let all = client.allows_cluster_quietly(node, AclOperation::ClusterAction);
     let describes = |topic: &&OffsetForLeaderTopic<'_>| {
         all || client.allows(node, AclOperation::Describe, ResourceType::Topic, &topic.topic)

@@ -81,8 +81,10 @@ fn plan(
     planned: &mut Vec<PlannedBatch>,
 ) -> Result<(), DecodeError> {
     let request = ProduceRequestView::decode(&mut Reader::new(body), cx.head.version)?;
-    (gather.acks, gather.timeout_ms) = (request.acks, request.timeout_ms);
-    let (client, node) = (&mut *cx.client, &*cx.node);
+    gather.acks = request.acks;
+    gather.timeout_ms = request.timeout_ms;
+    let client = &mut *cx.client;
+    let node = &*cx.node;
     let writes =
         |client: &Client, resource, name: &str| client.allows(node, AclOperation::Write, resource, name);
     let id = request.transactional_id;
@@ -237,7 +239,9 @@ const COMPRESSED_COST: usize = 16;
 
 /// Splits the body into batches, validates each and sends it to its owning shard.
 fn dispatch(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &[PlannedBatch]) {
-    let (mut consumed, mut inline_cost, mut rest) = (0, 0, Vec::new());
+    let mut consumed = 0;
+    let mut inline_cost = 0;
+    let mut rest = Vec::new();
     let last_of = gather.repeats.then(|| -> Map<PartitionKey, u32> {
         planned.iter().map(|planned| (planned.key, planned.entry)).collect()
     });
@@ -324,7 +328,8 @@ fn admit(
     let Some(info) = BatchInfo::parse(&records) else {
         return Some(error_response(ErrorCode::CorruptMessage, None));
     };
-    let (acks, transaction) = (gather.produce_acks(), gather.transaction.clone());
+    let acks = gather.produce_acks();
+    let transaction = gather.transaction.clone();
     cx.send_to_owner(
         entry,
         key,

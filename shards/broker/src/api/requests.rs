@@ -120,11 +120,13 @@ impl Requests {
 
     /// Asserts the invariants that hold between turns.
     pub fn check(&self, node: &Node, partitions: &Partitions) {
-        let (core, sessions) = (node.core, &self.shared.fetch_sessions);
+        let core = node.core;
+        let sessions = &self.shared.fetch_sessions;
         fetch::check::waiters(node, sessions, &self.shared.waiting);
         fetch::check::followers(node, sessions, &self.shared.waiting, partitions);
         self.connections.windows().for_each(|window| window.check());
-        let (waiting, mut count) = (&self.shared.waiting, 0);
+        let waiting = &self.shared.waiting;
+        let mut count = 0;
         for request in self.connections.unanswered() {
             assert!(waiting.has(request), "{request:?} is in flight but has no wait state");
             if let Some(Wait::Fetch(pending)) = waiting.get(request) {
@@ -491,7 +493,8 @@ impl Requests {
             }
             let kind = turn.node.listener(client.listener).kind;
             let mut validating = 0;
-            let (size, now) = (frame.len(), turn.now.mono);
+            let size = frame.len();
+            let now = turn.now.mono;
             let has_unstable = turn.node.identity.config.fixed.unstable_api_versions_enable;
             let outcome = match super::head(&frame, client, kind, has_unstable, &mut turn.effects.bytes) {
                 Ok((head, body_at)) => {

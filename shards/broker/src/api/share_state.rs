@@ -57,7 +57,8 @@ macro_rules! api {
                         if error.is_none() {
                             $(result.$field = $value;)*
                         }
-                        (result.error_code, result.error_message) = (error.code(), message.clone());
+                        result.error_code = error.code();
+                        result.error_message = message.clone();
                         result
                     });
                     $name::$result { topic_id, partitions: partitions.collect() }
@@ -128,7 +129,8 @@ fn start(cx: &mut Cx<'_>, group: &str, mut topics: Vec<Topic>, finish: Finish) -
             topics.clear();
         }
     }
-    let (group, mut gather) = (Arc::<str>::from(group), cx.waiting.gather(cx.head, finish));
+    let group = Arc::<str>::from(group);
+    let mut gather = cx.waiting.gather(cx.head, finish);
     let mut seen = Set::default();
     for (topic, partitions) in topics {
         gather.topic("", topic);
@@ -159,7 +161,8 @@ fn start(cx: &mut Cx<'_>, group: &str, mut topics: Vec<Topic>, finish: Finish) -
 
 /// Leaves one operation for each partition, in the position of its last.
 fn merge_duplicates(partitions: Vec<(i32, Operation)>) -> Vec<(i32, Operation)> {
-    let (mut merged, mut positions) = (Vec::<(i32, Operation)>::new(), Map::default());
+    let mut merged = Vec::<(i32, Operation)>::new();
+    let mut positions = Map::default();
     for (partition, operation) in partitions.into_iter().rev() {
         let position = *positions.entry(partition).or_insert(merged.len());
         match merged.get_mut(position) {
@@ -189,7 +192,8 @@ fn merge(last: &mut Operation, earlier: Operation) {
             Initialize { state_epoch, start_offset },
             Initialize { state_epoch: epoch, start_offset: offset },
         ) if epoch > *state_epoch => {
-            (*state_epoch, *start_offset) = (epoch, offset);
+            *state_epoch = epoch;
+            *start_offset = offset;
         }
         _ => {}
     }

@@ -67,7 +67,8 @@ pub struct Instances {
 }
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let (reader, version) = (&mut Reader::new(&body), cx.head.version);
+    let reader = &mut Reader::new(&body);
+    let version = cx.head.version;
     let id = match cx.head.key {
         ApiKey::PushTelemetry => match PushTelemetryRequest::decode(reader, version) {
             Ok(request) if [Uuid::ZERO, Uuid::METADATA_TOPIC].contains(&request.client_instance_id) => {
@@ -87,7 +88,9 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     if known.is_some_and(|instance| instance.id == id && instance.version == version) {
         return handle(cx, body);
     }
-    let (image, traits, request) = (Arc::clone(&cx.node.image), traits(id, cx.client), cx.request);
+    let image = Arc::clone(&cx.node.image);
+    let traits = traits(id, cx.client);
+    let request = cx.request;
     cx.effects.job(JobQueue::Compute, move |_| {
         let subscription = Subscription::of(&image, id, &traits);
         let instance = ClientInstance {
@@ -114,7 +117,9 @@ pub fn subscribed(cx: &mut Cx<'_>, body: BytesMut, found: NewSubscription) -> Ou
 }
 
 fn handle(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let (now, version, request) = (cx.now.mono, cx.head.version, cx.request);
+    let now = cx.now.mono;
+    let version = cx.head.version;
+    let request = cx.request;
     let size_max: i32 = cx.node.layers.settings.read("telemetry.max.bytes");
     let Some(instance) = cx.telemetry.of.get_mut(&request.conn) else { return Outcome::NO_RESULT };
     if cx.head.key == ApiKey::PushTelemetry {
@@ -126,7 +131,8 @@ fn handle(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             cx.telemetry.unknown_subscriptions += u64::from(code == ErrorCode::UnknownSubscriptionId);
             return respond(cx, code);
         }
-        let (subscribed, before) = (Arc::clone(&instance.subscription), instance.series.clone());
+        let subscribed = Arc::clone(&instance.subscription);
+        let before = instance.series.clone();
         cx.effects.job(JobQueue::Compute, move |_| {
             let series = read(&body, version, size_max, &subscribed, before.as_deref());
             JobResult::TelemetryPushed(Box::new(PushedMetrics { request, series }))
@@ -175,7 +181,8 @@ fn read(
         message.map_err(|_| ErrorCode::InvalidRecord)?;
     let codec = u8::try_from(compression_type).ok().and_then(Codec::of_id);
     let codec = codec.ok_or(ErrorCode::UnsupportedCompressionType)?;
-    let (budget, mut data) = (size_max.max(0) as u64, Vec::new());
+    let budget = size_max.max(0) as u64;
+    let mut data = Vec::new();
     let unpacked =
         compress::decompress(codec, 2, &metrics, budget, &mut compress::Scratch::default(), &mut data);
     unpacked.map_err(|error| match error {
@@ -211,7 +218,8 @@ impl Instances {
         if let Some(old) = self.of.get_mut(&conn)
             && (old.id, old.subscription.id) == (instance.id, instance.subscription.id)
         {
-            (instance.series, instance.series_at) = (old.series.take(), old.series_at);
+            instance.series = old.series.take();
+            instance.series_at = old.series_at;
         } else {
             self.release(conn);
         }
@@ -241,7 +249,8 @@ impl Instances {
 
     /// The client's connection has moved here.
     pub fn adopt(&mut self, conn: ConnId, mut instance: ClientInstance) {
-        let (series, at) = (instance.series.take(), instance.series_at);
+        let series = instance.series.take();
+        let at = instance.series_at;
         self.of.insert(conn, instance);
         if let Some(series) = series {
             self.store(at, conn, series);
@@ -259,7 +268,8 @@ impl Instances {
             self.over_capacity += self.release(largest);
         }
         let Some(instance) = self.of.get_mut(&conn) else { return };
-        (instance.series, instance.series_at) = (Some(series), now);
+        instance.series = Some(series);
+        instance.series_at = now;
         self.held += size;
         self.by_size.insert((size, conn));
     }
@@ -345,7 +355,8 @@ fn traits(id: Uuid, client: &Client) -> ClientAttributes {
 impl Subscription {
     /// Unites the metrics of all matching subscriptions, with the shortest of their intervals.
     fn of(image: &Image, id: Uuid, traits: &ClientAttributes) -> Self {
-        let (mut metrics, mut interval_ms) = (BTreeSet::new(), INTERVAL_MS);
+        let mut metrics = BTreeSet::new();
+        let mut interval_ms = INTERVAL_MS;
         for (_, props) in image.configured(ResourceKind::CLIENT_METRICS) {
             let Some(config) = ClientMetricsConfig::of(props) else { continue };
             if config.matching.iter().all(|pattern| matches(pattern, traits)) {

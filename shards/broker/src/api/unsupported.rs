@@ -13,7 +13,8 @@ use crate::timing::slow::printable;
 #[cold]
 pub fn maybe_log(now: Mono, node: &mut Node, client: &Client, frame: &[u8], effects: &mut Effects) {
     let Some((code, version, id)) = header(frame) else { return };
-    let (key, kind) = (ApiKey::try_from(code).ok(), node.listener(client.listener).kind);
+    let key = ApiKey::try_from(code).ok();
+    let kind = node.listener(client.listener).kind;
     let has_unstable = node.identity.config.fixed.unstable_api_versions_enable;
     let served = key.and_then(|key| super::range(key, kind, has_unstable));
     if served.is_some_and(|(min, max)| (min..=max).contains(&version)) {

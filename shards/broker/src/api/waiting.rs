@@ -438,8 +438,8 @@ mod tests {
     #[test]
     fn buffers_of_a_large_request_are_not_pooled() {
         let head = RequestHead { key: ApiKey::Fetch, version: 11, correlation_id: 1 };
-        let (mut waiting, mut timers) =
-            (Waiting::new(ColdMemory::new(Default::default(), 0, 1), 256 << 20, 1), Wheel::default());
+        let mut waiting = Waiting::new(ColdMemory::new(Default::default(), 0, 1), 256 << 20, 1);
+        let mut timers = Wheel::default();
         let request = RequestRef { conn: ConnId(1), sequence: 0 };
         let long = "x".repeat(i16::MAX as usize);
         for (name, rows_count, is_kept) in [("t", 100, true), ("t", 1000, false), (&*long, 1, false)] {
@@ -461,8 +461,8 @@ mod tests {
     #[test]
     fn completed_fetch_leaves_no_timer() {
         let head = RequestHead { key: ApiKey::Fetch, version: 11, correlation_id: 1 };
-        let (mut waiting, mut timers) =
-            (Waiting::new(ColdMemory::new(Default::default(), 0, 1), 256 << 20, 1), Wheel::default());
+        let mut waiting = Waiting::new(ColdMemory::new(Default::default(), 0, 1), 256 << 20, 1);
+        let mut timers = Wheel::default();
         for sequence in 0..10 {
             let request = RequestRef { conn: ConnId(1), sequence };
             let mut fetch = waiting.fetch(head);

@@ -125,7 +125,8 @@ fn by_topic(results: Results<'_>) -> Vec<WritableTxnMarkerTopicResult<'static>> 
             partition_index,
             error_code: code.code(),
         };
-        let (hash, mut partitions) = (java::hash_code(name), codes.into_iter().map(row).collect::<Vec<_>>());
+        let hash = java::hash_code(name);
+        let mut partitions = codes.into_iter().map(row).collect::<Vec<_>>();
         partitions.sort_by_key(|row| hash_order(hash, row));
         topics.push(WritableTxnMarkerTopicResult { name: Cow::Owned(name.to_owned()), partitions });
     }

@@ -32,7 +32,8 @@ impl GracePeriods {
     /// Returns whether periods have ended early because the last broker stops.
     pub fn on_metadata(&mut self, now: Mono, node: &Node, delta: &Delta, effects: &mut Effects) -> bool {
         let own_end = self.end_of(node.identity.id);
-        let (config, brokers) = (&node.identity.config, &node.image.brokers);
+        let config = &node.identity.config;
+        let brokers = &node.image.brokers;
         let is_stopping = |id| brokers.get(&id).is_some_and(|it| it.in_controlled_shutdown && !it.fenced);
         for change in delta.topics.iter().flat_map(|topic| &topic.partitions) {
             if let (Some(before), Some(after)) = (&change.before, &change.after)

@@ -512,7 +512,8 @@ impl Lifecycle {
             );
             match (code, self.state) {
                 (ErrorCode::StaleBrokerEpoch, State::Fenced | State::Running) => {
-                    (self.state, self.report_by) = (State::Registering, Mono::NEVER);
+                    self.state = State::Registering;
+                    self.report_by = Mono::NEVER;
                 }
                 // An unregistered broker has no leaderships to move.
                 (ErrorCode::StaleBrokerEpoch, State::Leaving) => self.close(node, effects),

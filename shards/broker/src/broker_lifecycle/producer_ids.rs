@@ -39,7 +39,8 @@ impl ProducerIds {
                 self.send_request(now, node, effects);
                 return None;
             };
-            (self.next, self.end) = (first, end);
+            self.next = first;
+            self.end = end;
             self.prefetch_at = first + (end - first) / 10 * 9;
         }
         let id = self.next;

@@ -117,7 +117,8 @@ impl Connections {
         let traffic = Traffic { connected_ms: wall.0, ..Traffic::default() };
         self.open(conn, Client { needs_admission, traffic, ..Client::new(listener, address) });
         if needs_admission && let Some(connection) = self.connections.get_mut(&conn) {
-            let (state, deadline) = (State::Handshake { has_api_versions: false }, now.after_ms(TIMEOUT_MS));
+            let state = State::Handshake { has_api_versions: false };
+            let deadline = now.after_ms(TIMEOUT_MS);
             connection.auth = Some(Box::new(Auth {
                 state,
                 mechanism: None,
@@ -147,7 +148,9 @@ impl Connections {
         frame: &[u8],
         effects: &mut Effects,
     ) -> Admission {
-        let (now, conn, from) = (clocks.mono, request.conn, effects.bytes.len());
+        let now = clocks.mono;
+        let conn = request.conn;
+        let from = effects.bytes.len();
         let Some(connection) = self.connections.get_mut(&conn) else { return Admission::Done };
         let (Some(auth), client) = (&mut connection.auth, &mut connection.client) else {
             return Admission::Serve;
@@ -166,14 +169,16 @@ impl Connections {
                     effects.push(Effect::LimitFrames { conn, size_max: None });
                 }
                 if let State::Session { end: Mono::NEVER } = auth.state {
-                    (connection.auth, client.needs_admission) = (None, false);
+                    connection.auth = None;
+                    client.needs_admission = false;
                 }
                 Reply::Bytes
             }
             Verdict::Fail { response, cause, user } => {
                 auth.log_failure(now, node, client, &cause, user.as_deref(), effects);
                 let delay_ms = node.identity.config.fixed.connection_failed_authentication_delay_ms;
-                (auth.state, auth.deadline) = (State::Failed { response }, now.after_ms(delay_ms.into()));
+                auth.state = State::Failed { response };
+                auth.deadline = now.after_ms(delay_ms.into());
                 self.auth_deadlines.push(Reverse((auth.deadline, conn)));
                 connection.reject(conn, effects);
                 Reply::Nothing
@@ -406,24 +411,27 @@ impl Auth {
                     return fail(message, "re-authentication as another user".into(), Some(user));
                 }
                 let counts = node.metrics.authentication(client.listener);
-                *if self.mechanism.is_some() {
-                    &mut counts.reauthenticated
+                if self.mechanism.is_some() {
+                    counts.reauthenticated += 1;
                 } else {
-                    &mut counts.authenticated
-                } += 1;
+                    counts.authenticated += 1;
+                }
                 let left_ms = expires_at_ms.map(|at| at.saturating_sub(wall.0).max(0));
                 let lifetime_ms =
                     Some(enabled.session_ms_max).filter(|ms| *ms > 0).into_iter().chain(left_ms).min();
                 let end = lifetime_ms.map_or(Mono::NEVER, |ms| now.after_ms(ms));
                 client.is_token_authenticated = delegated.is_some();
-                (client.principal, self.mechanism) = (principal.into(), Some(*mechanism));
-                (self.state, self.deadline) = (State::Session { end }, Mono::NEVER);
+                client.principal = principal.into();
+                self.mechanism = Some(*mechanism);
+                self.state = State::Session { end };
+                self.deadline = Mono::NEVER;
                 (token, lifetime_ms.unwrap_or(0))
             }
         };
         Verdict::Respond(match head {
             Some(head) => {
-                let (error_message, auth_bytes) = (Some("".into()), token.into());
+                let error_message = Some("".into());
+                let auth_bytes = token.into();
                 frame(
                     head,
                     &SaslAuthenticateResponse {
@@ -450,8 +458,11 @@ impl Auth {
         effects: &mut Effects,
     ) {
         let counts = node.metrics.authentication(client.listener);
-        *if self.mechanism.is_some() { &mut counts.reauthentications_failed } else { &mut counts.failed } +=
-            1;
+        if self.mechanism.is_some() {
+            counts.reauthentications_failed += 1;
+        } else {
+            counts.failed += 1;
+        }
         let message = "SASL authentication failed; closing the connection";
         if node.log_limiter.admit(now, effects, (message, cause), MESSAGES_COUNT_MAX) {
             let listener = node.listener(client.listener).name.clone();

@@ -94,8 +94,10 @@ impl Client {
         &self,
         node: &Node,
     ) -> impl Fn(AclOperation, ResourceType, &str) -> bool + Send + Sync + use<> {
-        let (identity, acls) = (Arc::clone(&node.identity), node.acls().cloned());
-        let (principal, address) = (self.principal.to_string(), self.address.ip());
+        let identity = Arc::clone(&node.identity);
+        let acls = node.acls().cloned();
+        let principal = self.principal.to_string();
+        let address = self.address.ip();
         move |operation, resource, name: &str| {
             let action = Action { principal: &principal, address, operation, resource, name };
             identity

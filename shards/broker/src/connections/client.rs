@@ -101,7 +101,8 @@ impl Client {
         }
         let wait_ms = self.record_usage(node, kind, now, amount);
         if wait_ms > self.throttled_ms {
-            (self.throttled_ms, self.throttled_by) = (wait_ms, Some(kind));
+            self.throttled_ms = wait_ms;
+            self.throttled_by = Some(kind);
         }
         wait_ms > 0
     }

@@ -295,7 +295,8 @@ impl Connections {
     pub fn make_exclusive(&mut self, conn: ConnId, effects: &mut Effects) {
         let Some(connection) = self.connections.get_mut(&conn) else { return };
         let Some(last) = connection.started.back_mut() else { return };
-        (last.is_exclusive, last.reads_ahead) = (true, self.reading_ahead_count < READING_AHEAD_COUNT_MAX);
+        last.is_exclusive = true;
+        last.reads_ahead = self.reading_ahead_count < READING_AHEAD_COUNT_MAX;
         if last.reads_ahead {
             self.reading_ahead_count += 1;
         } else if connection.state == (State::Open { is_read: true }) {
@@ -343,7 +344,8 @@ impl Connections {
         let Some(connection) = self.connections.get_mut(&conn).filter(waited) else { return };
         connection.timing.free_at = connection.timing.free_at.max(connection.muted_until);
         connection.muted_until = Mono(0);
-        (connection.client.throttled_ms, connection.client.throttled_by) = (0, None);
+        connection.client.throttled_ms = 0;
+        connection.client.throttled_by = None;
         connection.maybe_read(conn, effects);
     }
 
@@ -383,8 +385,8 @@ impl Connections {
             }
         };
         let sequence = connection.first_sequence.wrapping_add(connection.started.len() as u32);
-        let (arrived, request_size) =
-            (arrived.max(connection.timing.free_at).min(now), frame.len() as u32 + 4);
+        let arrived = arrived.max(connection.timing.free_at).min(now);
+        let request_size = frame.len() as u32 + 4;
         let trace = Trace { arrived, started: now, resumed: now, request_size, ..Trace::default() };
         let started = connection.started.push_back_mut(Started {
             is_produce: is_produce(&frame),
@@ -486,7 +488,8 @@ impl Connections {
             return false;
         };
         debug_assert!(connection.started.len() == 1 && connection.first_sequence == request.sequence);
-        let (mut sent, mut size) = (from, (effects.bytes.len() - from) as u32);
+        let mut sent = from;
+        let mut size = (effects.bytes.len() - from) as u32;
         // Popping costs less than a `Drain`, since most responses have one piece.
         pieces.reverse();
         while let Some((at, FileRange { file, position, len, copy })) = pieces.pop() {
@@ -494,7 +497,8 @@ impl Connections {
                 connection.unsent += at - sent;
                 effects.push(Effect::Send { conn, from: sent as u32, len: (at - sent) as u32 });
             }
-            (sent, size) = (at, size + len);
+            sent = at;
+            size = size + len;
             effects.push(Effect::SendFile { conn, file, position, len, copy });
         }
         connection.send_since(conn, sent, effects);

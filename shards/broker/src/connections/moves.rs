@@ -77,8 +77,10 @@ impl Connections {
         self.open(conn, client);
         let connection = self.connections.get_mut(&conn).expect("it was opened in the line above");
         connection.auth = sasl.map(|session| Box::new(Auth::resume(session)));
-        (connection.state, connection.muted_until) = (State::Open { is_read }, muted_until);
-        (connection.first_sequence, connection.ranked_sequence) = (next_sequence, next_sequence);
+        connection.state = State::Open { is_read };
+        connection.muted_until = muted_until;
+        connection.first_sequence = next_sequence;
+        connection.ranked_sequence = next_sequence;
         connection.unsent = unsent;
         connection.maybe_read(conn, effects);
     }
@@ -86,7 +88,8 @@ impl Connections {
     /// The connections that move to relieve this shard: the scattered clients with the most requests since
     /// the last call, and then any others if it is saturated. A shard's only active connection is not moved.
     pub(crate) fn most_active(&mut self, now: Mono, is_saturated: bool) -> Vec<ConnId> {
-        let (mut movable, mut active_count) = (Vec::new(), 0_usize);
+        let mut movable = Vec::new();
+        let mut active_count = 0_usize;
         for (conn, connection) in &mut self.connections {
             let before = std::mem::replace(&mut connection.ranked_sequence, connection.first_sequence);
             let requests_count = connection.first_sequence.wrapping_sub(before);
@@ -107,7 +110,8 @@ impl Connections {
     /// Counts the busy scattered clients among `conns`, and removes the others. Also returns those that may
     /// move. They were busy at the last count too, so that the other shards have counted theirs since.
     pub(crate) fn count_busy(&mut self, now: Mono, conns: &mut BTreeSet<ConnId>) -> (usize, Vec<ConnId>) {
-        let (mut count, mut movable) = (0, Vec::new());
+        let mut count = 0;
+        let mut movable = Vec::new();
         conns.retain(|conn| {
             let Some(connection) = self.connections.get_mut(conn) else { return false };
             let is_scattered = is_scattered(&connection.client);

@@ -65,7 +65,8 @@ impl Connections {
             let (trace, completed, sending, dependency) = match (timing.unsent.front(), started.front()) {
                 (Some((it, from)), _) => (it.trace, it.completed, Span::new(*from, now), Dependency::None),
                 (None, Some(it)) if Span::new(it.trace.arrived, now).ns() >= node.slow_request_ns => {
-                    let (mut trace, at) = (it.trace, now.max(it.trace.resumed));
+                    let mut trace = it.trace;
+                    let at = now.max(it.trace.resumed);
                     let dependency =
                         stamp(RequestRef { conn, sequence: connection.first_sequence }, at, &mut trace);
                     if let Some(awaited) = trace.awaits {

@@ -45,7 +45,8 @@ fn sent(effects: &Effects) -> Vec<u8> {
 
 #[test]
 fn pipelined_produces_get_responses_in_order() {
-    let (mut connections, mut effects) = (connections(), Effects::default());
+    let mut connections = connections();
+    let mut effects = Effects::default();
     for _ in 0..3 {
         connections.on_frame(Mono(0), CONN, produce(), &mut effects);
     }
@@ -60,7 +61,8 @@ fn pipelined_produces_get_responses_in_order() {
 
 #[test]
 fn few_connections_read_ahead_while_their_exclusive_produces_wait() {
-    let (mut connections, mut effects) = (Connections::default(), Effects::default());
+    let mut connections = Connections::default();
+    let mut effects = Effects::default();
     let start = |connections: &mut Connections, conn, effects: &mut Effects| {
         let request = connections.start(Mono(0), conn, Some(produce()), effects).expect("it starts").request;
         connections.make_exclusive(conn, effects);
@@ -88,7 +90,8 @@ fn few_connections_read_ahead_while_their_exclusive_produces_wait() {
 #[test]
 fn no_request_starts_from_a_connection_that_the_watchdog_has_cut() {
     for (frame, is_closed) in [(produce(), false), (produce(), true), (other(), false)] {
-        let (mut connections, mut effects) = (connections(), Effects::default());
+        let mut connections = connections();
+        let mut effects = Effects::default();
         connections.share_usage(CONN, &mut effects);
         let Some(Effect::ShareUsage { usage, .. }) = effects.list.pop() else { panic!("it is shared") };
         connections.on_frame(Mono(0), CONN, frame, &mut effects);
@@ -103,7 +106,8 @@ fn no_request_starts_from_a_connection_that_the_watchdog_has_cut() {
 
 #[test]
 fn request_other_than_produce_runs_alone_on_its_connection() {
-    let (mut connections, mut effects) = (connections(), Effects::default());
+    let mut connections = connections();
+    let mut effects = Effects::default();
     for frame in [produce(), other(), produce()] {
         connections.on_frame(Mono(0), CONN, frame, &mut effects);
     }
@@ -120,7 +124,8 @@ fn request_other_than_produce_runs_alone_on_its_connection() {
 #[test]
 fn unsent_responses_block_requests_until_the_connection_drains() {
     const SIZE: usize = 100 << 10;
-    let (mut connections, mut effects) = (connections(), Effects::default());
+    let mut connections = connections();
+    let mut effects = Effects::default();
     for _ in 0..10 {
         connections.on_frame(Mono(0), CONN, other(), &mut effects);
     }
@@ -151,7 +156,8 @@ fn unsent_responses_block_requests_until_the_connection_drains() {
 #[test]
 fn pass_with_many_response_bytes_starts_only_produces() {
     for (frame, starts) in [(produce(), true), (other(), false)] {
-        let (mut connections, mut effects) = (connections(), Effects::default());
+        let mut connections = connections();
+        let mut effects = Effects::default();
         effects.bytes.resize(1 << 20, 0);
         assert_eq!(connections.start(Mono(0), CONN, Some(frame), &mut effects).is_some(), starts);
         assert_eq!(matches!(effects.list.last(), Some(Effect::Drain { .. })), !starts);
@@ -160,7 +166,8 @@ fn pass_with_many_response_bytes_starts_only_produces() {
 
 #[test]
 fn failed_request_closes_the_connection_after_earlier_responses() {
-    let (mut connections, mut effects) = (connections(), Effects::default());
+    let mut connections = connections();
+    let mut effects = Effects::default();
     for _ in 0..3 {
         connections.on_frame(Mono(0), CONN, produce(), &mut effects);
     }
@@ -177,7 +184,8 @@ fn failed_request_closes_the_connection_after_earlier_responses() {
 #[test]
 fn closed_connection_is_removed_once_its_requests_complete() {
     for closes in 0..3 {
-        let (mut connections, mut effects) = (connections(), Effects::default());
+        let mut connections = connections();
+        let mut effects = Effects::default();
         for _ in 0..3 {
             connections.on_frame(Mono(0), CONN, produce(), &mut effects);
         }
@@ -198,7 +206,8 @@ fn closed_connection_is_removed_once_its_requests_complete() {
 
 #[test]
 fn half_closed_connection_gets_its_pending_responses() {
-    let (mut connections, mut effects) = (connections(), Effects::default());
+    let mut connections = connections();
+    let mut effects = Effects::default();
     for frame in [produce(), other()] {
         connections.on_frame(Mono(0), CONN, frame, &mut effects);
     }
@@ -219,7 +228,8 @@ fn half_closed_connection_gets_its_pending_responses() {
 
 #[test]
 fn produces_received_before_a_disconnect_run_without_responses() {
-    let (mut connections, mut effects) = (connections(), Effects::default());
+    let mut connections = connections();
+    let mut effects = Effects::default();
     for frame in [produce(), produce(), other(), produce()] {
         connections.on_frame(Mono(0), CONN, frame, &mut effects);
     }
@@ -235,7 +245,8 @@ fn produces_received_before_a_disconnect_run_without_responses() {
 
 #[test]
 fn produce_does_not_start_until_all_its_batches_are_validated() {
-    let (mut connections, mut effects) = (connections(), Effects::default());
+    let mut connections = connections();
+    let mut effects = Effects::default();
     connections.on_frame(Mono(0), CONN, produce(), &mut effects);
     connections.validating(CONN, 2);
     assert!(connections.start_next(Mono(0), CONN, &mut effects).is_none());
@@ -247,7 +258,8 @@ fn produce_does_not_start_until_all_its_batches_are_validated() {
 
 #[test]
 fn throttled_connection_is_muted_but_starts_queued_requests() {
-    let (mut connections, mut effects) = (connections(), Effects::default());
+    let mut connections = connections();
+    let mut effects = Effects::default();
     for _ in 0..2 {
         connections.on_frame(Mono(0), CONN, other(), &mut effects);
     }
@@ -275,7 +287,8 @@ fn throttled_connection_is_muted_but_starts_queued_requests() {
 
 #[test]
 fn a_connection_with_many_waiting_frames_is_not_read_until_they_have_started() {
-    let (mut connections, mut effects) = (connections(), Effects::default());
+    let mut connections = connections();
+    let mut effects = Effects::default();
     for _ in 0..WAITING_PAUSE_COUNT {
         connections.on_frame(Mono(0), CONN, other(), &mut effects);
     }

@@ -45,7 +45,8 @@ impl Finished {
     #[inline(always)]
     fn count(&self, node: &mut Node, sending: Span) -> bool {
         let Some(head) = self.trace.head else { return false };
-        let (times, total_ns) = (self.times(sending), self.total_ns(sending.to));
+        let times = self.times(sending);
+        let total_ns = self.total_ns(sending.to);
         debug_assert_eq!(times.0.iter().sum::<u64>(), total_ns, "the stages of {self:?}, sent {sending:?}");
         node.metrics.api(head.key).record_times(&times, total_ns);
         if self.is_replica_fetch {
@@ -206,7 +207,8 @@ impl Connections {
 
     #[cold]
     fn examine_finished(&mut self, node: &mut Node, turn: &TurnEnd<'_>, index: usize, effects: &mut Effects) {
-        let (request, sending) = (self.timing.finished[index], Span::new(turn.sending, turn.now.mono));
+        let request = self.timing.finished[index];
+        let sending = Span::new(turn.sending, turn.now.mono);
         if let Some(Connection { client, timing: own, .. }) = self.connections.get_mut(&request.conn) {
             self.timing.examine((turn.now, node, effects), (client, own), &request, sending);
         }
@@ -226,8 +228,8 @@ impl Connections {
             own.blocked.update(turn.now.mono, is_blocked && size > 0, oldest);
         }
         let sending = Span::new(turn.sending, turn.now.mono);
-        let (mut finished, mut departed) =
-            (std::mem::take(&mut timing.finished), std::mem::take(&mut timing.departed));
+        let mut finished = std::mem::take(&mut timing.finished);
+        let mut departed = std::mem::take(&mut timing.departed);
         departed.sort_by_key(|(conn, ..)| *conn);
         for (_, client, own) in &mut departed {
             timing.release((turn.now, node, effects), client, own);
@@ -267,7 +269,8 @@ impl Connections {
         }
         finished.clear();
         finished.shrink_to(FINISHED_KEPT_MAX);
-        (timing.finished, timing.completed_count) = (finished, 0);
+        timing.finished = finished;
+        timing.completed_count = 0;
     }
 
     /// Remembers something that has taken long, for the requests that it may have delayed, and returns it.

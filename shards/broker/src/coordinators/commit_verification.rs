@@ -37,7 +37,8 @@ impl Coordinators {
         if commit.group_id.is_empty() {
             return false;
         }
-        let (producer, epoch) = (ProducerId(commit.producer_id), ProducerEpoch(commit.producer_epoch));
+        let producer = ProducerId(commit.producer_id);
+        let epoch = ProducerEpoch(commit.producer_epoch);
         let is_required = incoming.client.version >= ADDING_VERSION
             || turn.node.layers.settings.read::<bool>("transaction.partition.verification.enable");
         // The log does not reflect a marker that is still in the journal.

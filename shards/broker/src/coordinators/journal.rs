@@ -89,16 +89,18 @@ impl Journal {
 
     /// Adds a write. A write that is too large for a batch is rejected entirely.
     pub fn write(&mut self, now: Timestamp, write: &Write<impl LogRecord>) -> Result<(), ErrorCode> {
-        let (mut records, mut size) = (Vec::with_capacity(write.records.len()), 0);
+        let mut records = Vec::with_capacity(write.records.len());
+        let mut size = 0;
         for record in &write.records {
-            let (mut key, mut value) =
-                (Vec::with_capacity(KEY_SIZE_USUAL), Vec::with_capacity(VALUE_SIZE_USUAL));
+            let mut key = Vec::with_capacity(KEY_SIZE_USUAL);
+            let mut value = Vec::with_capacity(VALUE_SIZE_USUAL);
             let has_value =
                 record.encode_to(&mut key, &mut value).map_err(|_| ErrorCode::UnknownServerError)?;
             size += key.len() + value.len() + RECORD_OVERHEAD;
             records.push((key, has_value.then_some(value)));
         }
-        let (id, kind) = (write.id, write.kind);
+        let id = write.id;
+        let kind = write.kind;
         assert!(id > self.newest, "writes are numbered upwards");
         if let Kind::Marker(marker) = kind {
             self.close();
@@ -327,8 +329,11 @@ mod tests {
     /// `l OFFSET` truncates.
     fn run(script: &str) -> String {
         let limits = Limits { batch_size_max: 400, write_size_max: 800 };
-        let (mut journal, mut log, mut end) = (Journal::new(Compression::NONE, limits), String::new(), 0);
-        let (mut writes, mut requests) = (0, 0);
+        let mut journal = Journal::new(Compression::NONE, limits);
+        let mut log = String::new();
+        let mut end = 0;
+        let mut writes = 0;
+        let mut requests = 0;
         for step in script.split(", ") {
             let (verb, number) = step.split_once(' ').unwrap_or((step, "0"));
             let number: usize = number.parse().expect("a number");

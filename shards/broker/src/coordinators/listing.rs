@@ -54,7 +54,8 @@ impl Coordinators {
     /// Serves queued requests until the slice is used up.
     pub fn continue_listings(&mut self, turn: &mut Turn<'_>) {
         if self.listings.next_slice <= turn.now.mono {
-            (self.listings.scanned_count, self.listings.next_slice) = (0, turn.now.mono.after_ms(1));
+            self.listings.scanned_count = 0;
+            self.listings.next_slice = turn.now.mono.after_ms(1);
         }
         let count_max = turn.node.identity.slices.list_count;
         while self.listings.scanned_count < count_max

@@ -144,7 +144,8 @@ impl Chunk {
 
 impl DecodedChunk {
     fn batch(&mut self, batch: &MixedBatch<'_>) {
-        let (mut scratch, mut unpacked) = (Scratch::default(), Vec::new());
+        let mut scratch = Scratch::default();
+        let mut unpacked = Vec::new();
         match batch {
             MixedBatch::V2(batch) => {
                 let records = match batch.records() {

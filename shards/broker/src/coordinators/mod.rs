@@ -573,7 +573,8 @@ impl Coordinators {
         load.is_busy = false;
         match fetched.plan {
             Some(range) => {
-                let (generation, chunk) = (host.generation, load.chunk(range));
+                let generation = host.generation;
+                let chunk = load.chunk(range);
                 turn.effects.dir_job(JobQueue::Failover, turn.partitions.dir_of_log(key), move |disk| {
                     JobResult::CoordinatorLoaded(Box::new(LoadedChunk {
                         key,

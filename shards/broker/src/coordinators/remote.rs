@@ -143,7 +143,8 @@ impl<T: InterBrokerRequest> Queues<T> {
     fn finish(&mut self, node: &mut Node, effects: &mut Effects) {
         for broker in std::mem::take(&mut self.ready) {
             let Some(queue) = self.waiting.get_mut(&broker) else { continue };
-            let (mut batch, mut later) = (Batch::<T>::new(), Vec::new());
+            let mut batch = Batch::<T>::new();
+            let mut later = Vec::new();
             for (requester, entry) in queue.drain(..queue.len().min(BATCH_COUNT_MAX)) {
                 let entries = batch.entry(entry.name()).or_default();
                 let fits = entries.first().is_none_or(|(_, first)| first.is_like(&entry));

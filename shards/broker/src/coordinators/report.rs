@@ -31,8 +31,9 @@ impl Coordinators {
         let is_pending = |key: &PartitionKey| from.as_ref().is_none_or(|(first, _)| key >= first);
         let mut keys: Vec<PartitionKey> = self.hosts.keys().copied().filter(is_pending).collect();
         keys.sort_unstable();
-        let (mut slice, mut budget, start) =
-            (Positions::default(), coordinator::GROUPS_SLICE, Cursor::default());
+        let mut slice = Positions::default();
+        let mut budget = coordinator::GROUPS_SLICE;
+        let start = Cursor::default();
         for key in keys {
             let State::Serving(served) = &self.hosts[&key].state else { continue };
             let AnyCoordinator::Groups(groups) = served.coordinator() else { continue };
@@ -58,7 +59,9 @@ impl Coordinators {
             Bound::Included(first) => *key >= first,
             _ => true,
         };
-        let (mut rows, mut offsets, mut budget) = (Vec::<GroupCount>::new(), 0, coordinator::GROUPS_SLICE);
+        let mut rows = Vec::<GroupCount>::new();
+        let mut offsets = 0;
+        let mut budget = coordinator::GROUPS_SLICE;
         for key in keys.into_iter().filter(is_remaining) {
             let State::Serving(served) = &self.hosts[&key].state else { continue };
             let AnyCoordinator::Groups(groups) = served.coordinator() else { continue };

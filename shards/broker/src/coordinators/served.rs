@@ -317,7 +317,8 @@ impl Served {
                 (Output::Compute(work), _) => {
                     turn.node.metrics.deferred.assignments +=
                         u64::from(!matches!(work.task, Task::Match { .. }));
-                    let (key, generation) = (self.key, self.generation);
+                    let key = self.key;
+                    let generation = self.generation;
                     turn.effects.job(JobQueue::Compute, move |_| {
                         JobResult::CoordinatorComputed(Box::new(ComputedWork {
                             key,
@@ -455,7 +456,8 @@ impl Served {
             let code = if is_cause { code } else { group_errors::for_later_writes(code) };
             self.reject(turn, number, response, code);
         }
-        let (context, mut out) = (Context { now: turn.now, view }, Outputs::default());
+        let context = Context { now: turn.now, view };
+        let mut out = Outputs::default();
         self.roll_back_coordinator(turn, context, from, group_errors::for_later_writes(code), &mut out);
         self.apply_all_outputs(turn, context, out);
     }

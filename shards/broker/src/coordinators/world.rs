@@ -168,7 +168,8 @@ pub fn of_topic(topic: &metadata::topics::Topic) -> Topic {
 /// The broker-wide group settings.
 #[must_use]
 pub fn settings(node: &Node) -> Settings {
-    let (fixed, dynamic) = (&node.identity.config.fixed, &node.layers.settings);
+    let fixed = &node.identity.config.fixed;
+    let dynamic = &node.layers.settings;
     let migration: String = dynamic.read("group.consumer.migration.policy");
     Settings {
         session_timeout_ms_min: fixed.group_min_session_timeout_ms,

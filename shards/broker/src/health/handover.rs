@@ -45,7 +45,8 @@ impl Node {
     /// `None` while no other broker has taken this one's place in any partition.
     #[must_use]
     pub fn handover(&self) -> Option<Handover> {
-        let (own, handover) = (self.identity.id, Handover::default());
+        let own = self.identity.id;
+        let handover = Handover::default();
         for (topic, index, partition) in self.image.partitions() {
             let key = PartitionKey { topic: topic.id, partition: index };
             if partition.leader == own {
@@ -67,7 +68,8 @@ mod tests {
 
     #[test]
     fn handover_is_computed_once_for_each_image() {
-        let (mut cache, mut count) = (HandoverCache::default(), 0);
+        let mut cache = HandoverCache::default();
+        let mut count = 0;
         for has_moved in [false, true, false] {
             let image = Arc::new(Image::empty());
             for _ in 0..3 {

@@ -89,7 +89,8 @@ impl Health {
             (State::Healthy | State::Suspect, Finding::Failing) => State::Suspect,
             (State::Healthy | State::Suspect | State::Probation { .. }, Finding::Unfit) => {
                 self.probation_ms = probation.next_ms(self.probation_ms, now < self.stable_at);
-                (self.resigned_at, self.stable_at) = (now, Mono::NEVER);
+                self.resigned_at = now;
+                self.stable_at = Mono::NEVER;
                 State::Resigned
             }
             (State::Resigned, Finding::Working) => {
@@ -110,7 +111,8 @@ impl Health {
 
     /// Returns to service, whatever is left of the probation.
     pub fn reinstate(&mut self, now: Mono, probation: &Probation) {
-        (self.state, self.stable_at) = (State::Healthy, now.after_ms(probation.stable_ms));
+        self.state = State::Healthy;
+        self.stable_at = now.after_ms(probation.stable_ms);
     }
 }
 

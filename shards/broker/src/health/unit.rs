@@ -140,7 +140,8 @@ impl Unit {
         let Subject::Dir(dir) = self.subject else { return };
         if self.probe_at <= now && !node.dirs.is_failed(dir) {
             self.probe_at = Mono::NEVER;
-            let (path, core) = (node.identity.dirs[usize::from(dir)].path.clone(), node.core.0);
+            let path = node.identity.dirs[usize::from(dir)].path.clone();
+            let core = node.core.0;
             effects.job(JobQueue::Probe(Some(dir)), move |disk| {
                 JobResult::Probed(dir, io_result(probe_sync(disk, &path, core)))
             });

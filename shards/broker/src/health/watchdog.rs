@@ -109,8 +109,8 @@ impl Watchdog {
             unit.maybe_probe(now, node, effects);
         }
         let is_calm = self.units.iter().all(|unit| unit.pace == Pace::Moving && !unit.health.is_out());
-        (self.sampled_at, self.deadline) =
-            (now, now.after_ms(if is_calm { self.timeout_ms / 5 } else { SAMPLE_MS }));
+        self.sampled_at = now;
+        self.deadline = now.after_ms(if is_calm { self.timeout_ms / 5 } else { SAMPLE_MS });
         Some(leaving)
     }
 
@@ -180,7 +180,9 @@ impl Watchdog {
 
     /// Suspends the stuck in-sync replicas that have a working successor, and returns them.
     fn resign(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) -> Vec<PartitionKey> {
-        let (mut wanted, mut leaving, mut added) = (Vec::new(), Vec::new(), Vec::new());
+        let mut wanted = Vec::new();
+        let mut leaving = Vec::new();
+        let mut added = Vec::new();
         if self.units.iter().any(|unit| unit.pace >= Pace::Suspect) && !would_fence_last_replica(node) {
             for (topic, index, partition) in
                 node.image.partitions().filter(|(.., it)| it.isr.contains(&node.identity.id))
@@ -218,7 +220,8 @@ impl Watchdog {
 
     /// Ends the suspensions whose probation is over, or does more harm than good.
     fn reinstate(&mut self, now: Mono, node: &mut Node, is_assigning: bool) {
-        let (own, units) = (node.identity.id, &self.units);
+        let own = node.identity.id;
+        let units = &self.units;
         let ended = self.suspended.extract_if(.., |key, suspension| {
             let partition =
                 node.image.partition(key.topic, key.partition).filter(|it| it.replicas.contains(&own));
@@ -258,7 +261,8 @@ fn would_fence_last_replica(node: &Node) -> bool {
 /// metadata does not name may be in any.
 fn stalled_unit(units: &[Unit], node: &Node, key: PartitionKey, partition: &Partition) -> Option<usize> {
     let identity = &node.identity;
-    let (shard, named) = (identity.shared.owners.assigned(key)?, partition.directory_of(identity.id));
+    let shard = identity.shared.owners.assigned(key)?;
+    let named = partition.directory_of(identity.id);
     let dir = identity.dirs.iter().position(|dir| !dir.is_lost() && Some(dir.id) == named);
     let dirs = dir.map_or(0..identity.dirs.len(), |dir| dir..dir + 1);
     let indexes = dirs.map(|dir| usize::from(identity.shards) + dir).chain([usize::from(shard.0)]);

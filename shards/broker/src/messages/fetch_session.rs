@@ -237,7 +237,8 @@ impl FetchSession {
     /// Makes pipelined fetches read a partition from `end` on.
     pub fn on_sent(&mut self, slot: Slot, end: Offset) {
         if let Some(member) = self.members.get_mut(slot.index as usize).filter(|it| it.rank == slot.rank) {
-            (member.sent, self.has_sent) = (SentOffset(end), true);
+            member.sent = SentOffset(end);
+            self.has_sent = true;
         }
     }
 
@@ -276,7 +277,8 @@ impl FetchSession {
     /// Drops partitions of a topic.
     pub fn forget(&mut self, topic: &TopicRef, partitions: impl Iterator<Item = i32>) {
         let Some((topic, number)) = self.topics.get_key_value(topic) else { return };
-        let (topic, number) = (Arc::clone(topic), *number);
+        let topic = Arc::clone(topic);
+        let number = *number;
         for partition in partitions {
             let Some(index) = self.indexes.remove(&(number, partition)) else { continue };
             // The last member takes the index, and its waiter or watch has the old one.

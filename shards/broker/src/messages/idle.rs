@@ -141,8 +141,11 @@ mod tests {
 
     #[test]
     fn stale_partitions_are_listed_exactly_or_not_at_all() {
-        let (counts, core, mut rng) = (StaleCounts::new(1), CoreId(0), Rng::new(1));
-        let (mut in_flight, mut has_overflowed) = (Vec::new(), false);
+        let counts = StaleCounts::new(1);
+        let core = CoreId(0);
+        let mut rng = Rng::new(1);
+        let mut in_flight = Vec::new();
+        let mut has_overflowed = false;
         for step in 0..2_000 {
             if in_flight.is_empty() || (step % 400 < 150) != rng.one_in(4) {
                 let key = PartitionKey { topic: Uuid::ZERO, partition: PartitionIndex(rng.below(20) as i32) };

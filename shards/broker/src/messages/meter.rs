@@ -97,7 +97,8 @@ impl Meter {
 
     /// Counts usage. `now` may be a little behind that of another shard.
     pub fn add(&self, now: Mono, amount: f64) {
-        let (now_ms, window_ms) = (ms(now), self.window.longest_ms());
+        let now_ms = ms(now);
+        let window_ms = self.window.longest_ms();
         let slot = |number: u64| &self.slots[(number % self.slots.len() as u64) as usize];
         let mut number = self.current.load(Acquire);
         let length_ms = self.window.sample_ms.max(window_ms.div_ceil(SAMPLES_COUNT_MAX));
@@ -154,7 +155,8 @@ impl Meter {
     /// current one.
     #[must_use]
     pub fn rate(&self, now: Mono) -> (f64, f64) {
-        let (mut begin_ms, mut amount) = (ms(now), 0.0);
+        let mut begin_ms = ms(now);
+        let mut amount = 0.0;
         for sample in self.live(now) {
             begin_ms = begin_ms.min(sample.begin_ms.load(Relaxed));
             amount += f64::from_bits(sample.amount.load(Relaxed));

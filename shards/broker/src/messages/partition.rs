@@ -189,7 +189,8 @@ pub struct FetchParams {
 impl FetchParams {
     /// For a `FetchAfterCorruption` whose result is ignored.
     pub(crate) fn probe(offset: Offset) -> Self {
-        let (leader_epoch, last_fetched_epoch) = (LeaderEpoch::NONE, LeaderEpoch::NONE);
+        let leader_epoch = LeaderEpoch::NONE;
+        let last_fetched_epoch = LeaderEpoch::NONE;
         let by = FetchedBy::LeaderOnly;
         Self { offset, max_bytes: 0, leader_epoch, last_fetched_epoch, committed: false, watch_below: 0, by }
     }

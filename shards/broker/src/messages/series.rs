@@ -59,7 +59,9 @@ impl Series {
         is_requested: impl Fn(&str) -> bool,
         before: Option<&Self>,
     ) -> Result<Self, Malformed> {
-        let (mut rows, mut left_out, mut key) = (BTreeMap::<Box<str>, Row>::new(), 0, String::new());
+        let mut rows = BTreeMap::<Box<str>, Row>::new();
+        let mut left_out = 0;
+        let mut key = String::new();
         let mut points_left = POINTS_MAX;
         otlp::read(data, &mut |point: Point<'_, '_>| {
             if !is_requested(point.name) {
@@ -77,7 +79,8 @@ impl Series {
                 left_out += 1;
                 return;
             }
-            let (mut value, mut is_total) = (point.value, false);
+            let mut value = point.value;
+            let mut is_total = false;
             if let Kind::Sum { is_delta, is_monotonic } = point.kind {
                 is_total = is_monotonic;
                 if is_delta {

@@ -180,7 +180,8 @@ impl Demand {
     pub fn subtract(&mut self, records: &Records) -> bool {
         self.records_max -= records.deliveries.iter().map(|it| it.end.0 - it.first.0).sum::<i64>();
         self.bytes_max = self.bytes_max.saturating_sub(records.len);
-        (self.bytes_min, self.is_first) = (0, false);
+        self.bytes_min = 0;
+        self.is_first = false;
         self.records_max > 0 && self.bytes_max > 0
     }
 }

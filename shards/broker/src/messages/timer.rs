@@ -205,8 +205,10 @@ impl<T> Wheel<T> {
     /// timeout would wake its core once per rotation. After `PASSED_COUNT_MAX` entries it returns the time of
     /// the next filled slot.
     fn next_due(&self) -> Mono {
-        let (mut first, mut seen_count) = (u64::MAX, 0);
-        let (mut tick, end) = (self.next_tick, self.next_tick + SLOTS as u64);
+        let mut first = u64::MAX;
+        let mut seen_count = 0;
+        let mut tick = self.next_tick;
+        let end = self.next_tick + SLOTS as u64;
         while seen_count < self.len
             && let Some(filled) = self.next_filled(tick, end.min(first))
         {
@@ -253,7 +255,8 @@ mod tests {
         let mut rng = Rng::new(3);
         let mut wheel = Wheel::default();
         let mut now = Mono(5_000_000_000);
-        let (mut due, mut fired) = (Vec::new(), 0);
+        let mut due = Vec::new();
+        let mut fired = 0;
         for _ in 0..20_000 {
             let deadline = now.after_ms(rng.below(9_000) as i64).0 + rng.below(TICK_NS);
             wheel.insert(Mono(deadline), deadline);
@@ -282,7 +285,8 @@ mod tests {
 
     #[test]
     fn memory_follows_the_pending_timers_and_not_the_slots_ever_used() {
-        let (mut wheel, mut due) = (Wheel::default(), Vec::new());
+        let mut wheel = Wheel::default();
+        let mut due = Vec::new();
         for ms in 0..2 * SLOTS as i64 {
             wheel.insert(Mono(0).after_ms(ms + 3), ());
             wheel.expire(Mono(0).after_ms(ms), &mut due);
@@ -309,7 +313,9 @@ mod tests {
     #[test]
     fn long_timers_fire_on_time_without_spurious_wakeups() {
         for count in [50, 600] {
-            let (mut wheel, mut due, mut wakes_count) = (Wheel::default(), Vec::new(), 0);
+            let mut wheel = Wheel::default();
+            let mut due = Vec::new();
+            let mut wakes_count = 0;
             for at in (0..count).map(|number| Mono(0).after_ms(45_000 + number * 977)) {
                 wheel.insert(at, at);
             }

@@ -90,7 +90,8 @@ impl PartitionSet {
         let bit = usize::from(key.mixed() as u16);
         let chunk = self.0[bit / 64 / CHUNK_WORDS_COUNT]
             .get_or_init(|| Box::new([const { AtomicU64::new(0) }; CHUNK_WORDS_COUNT]));
-        let (word, mask) = (&chunk[bit / 64 % CHUNK_WORDS_COUNT], 1 << (bit % 64));
+        let word = &chunk[bit / 64 % CHUNK_WORDS_COUNT];
+        let mask = 1 << (bit % 64);
         if word.load(Relaxed) & mask == 0 {
             word.fetch_or(mask, Relaxed);
         }

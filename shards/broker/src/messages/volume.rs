@@ -52,7 +52,8 @@ impl Volume {
             true => (window_before(now), self.totals),
             false => (window_before(self.window_end), self.at_window),
         };
-        (self.window_end, self.at_window) = (Mono(now.0 + WINDOW_NS), self.totals);
+        self.window_end = Mono(now.0 + WINDOW_NS);
+        self.at_window = self.totals;
     }
 }
 

@@ -79,7 +79,8 @@ impl RoundTrip {
     fn record(&mut self, now: Mono, sample: Duration) {
         if self.samples_count == 0 || (self.samples_count >= PERIOD_SAMPLES_MIN && self.period_end <= now) {
             let previous = if self.samples_count == 0 { sample } else { self.shortest[0] };
-            (self.shortest, self.samples_count) = ([sample, previous], 0);
+            self.shortest = [sample, previous];
+            self.samples_count = 0;
             self.period_end = now.after_ms(PERIOD_MS);
         }
         self.shortest[0] = self.shortest[0].min(sample);
@@ -116,7 +117,8 @@ impl Window {
     /// A pipelined fetch has arrived. It acknowledges the oldest `count` responses, and allows `size_max`
     /// bytes in its own.
     pub fn on_pipelined_fetch(&mut self, now: Mono, count: usize, size_max: u64) {
-        (self.has_arrival, self.size_max) = (true, size_max.div_ceil(2));
+        self.has_arrival = true;
+        self.size_max = size_max.div_ceil(2);
         if count > self.responses.len() || size_max == 0 {
             return self.close();
         }
@@ -170,7 +172,9 @@ impl Window {
     /// Ends the wait of all pipelined fetches.
     pub fn close(&mut self) {
         if self.is_open() {
-            (self.state, self.size, self.grant) = (State::Closed, 0, None);
+            self.state = State::Closed;
+            self.size = 0;
+            self.grant = None;
             self.responses.clear();
         }
     }
@@ -254,7 +258,8 @@ mod tests {
 
     #[test]
     fn responses_after_a_burst_are_spread_over_the_round_trip() {
-        let (mut window, mut now) = (open(1_000), at(3_000));
+        let mut window = open(1_000);
+        let mut now = at(3_000);
         let times = [(); 10].map(|()| {
             now = now.max(window.next_start());
             window.on_response(now, 1, true);
@@ -273,7 +278,8 @@ mod tests {
 
     #[test]
     fn a_shorter_round_trip_counts_at_once_and_a_longer_one_within_a_second() {
-        let (mut window, mut now) = (open(1_000), 2_000);
+        let mut window = open(1_000);
+        let mut now = 2_000;
         let mut exchange = |us| {
             let granted = window.on_response(at(now), 1, true);
             now += us;

@@ -64,7 +64,8 @@ impl Audit {
 
     pub fn count(&self, is_allowed: bool) {
         let AuthorizerCounts { allowed, denied } = self.counts.get();
-        let (allowed, denied) = (allowed + u64::from(is_allowed), denied + u64::from(!is_allowed));
+        let allowed = allowed + u64::from(is_allowed);
+        let denied = denied + u64::from(!is_allowed);
         self.counts.set(AuthorizerCounts { allowed, denied });
     }
 
@@ -72,7 +73,8 @@ impl Audit {
     #[cold]
     pub fn record(&self, action: &Action<'_>, decision: Decision<'_>, request: Option<ApiKey>) {
         let Action { principal, address, operation, resource, name } = *action;
-        let (is_allowed, name) = (decision.is_allowed(), cut(name));
+        let is_allowed = decision.is_allowed();
+        let name = cut(name);
         let mut pending = self.pending.take();
         // A request is often checked once for each partition of a topic.
         let is_repeated = pending.last().is_some_and(|last| {
@@ -81,7 +83,9 @@ impl Audit {
                 && (&*last.principal, &*last.name) == (principal, name)
         });
         if !is_repeated && (is_allowed || self.admit_denial()) {
-            let (principal, name, rule) = (principal.to_owned(), name.to_owned(), rule(decision));
+            let principal = principal.to_owned();
+            let name = name.to_owned();
+            let rule = rule(decision);
             pending.push(Entry { is_allowed, principal, address, operation, resource, name, request, rule });
         }
         self.pending.set(pending);

@@ -88,7 +88,8 @@ impl Authentication {
     }
 
     pub fn configure(&mut self, identity: &Identity, props: &Props) {
-        let (file, jaas) = (&identity.config, identity.config.jaas.as_deref());
+        let file = &identity.config;
+        let jaas = identity.config.jaas.as_deref();
         self.config = SaslConfig::default();
         let controller = self.config.add_controller(file.originals(), &file.node, jaas);
         let broker = check_resolved(props, file.originals(), "")
@@ -168,7 +169,8 @@ mod tests {
             let key = "listener.name.client.plain.sasl.jaas.config".to_owned();
             Props::from([(key, format!("M required user_app=\"{password}\";"))])
         };
-        let (reference, literal) = (entry("${file:/etc/users:app}"), entry("a:${b}"));
+        let reference = entry("${file:/etc/users:app}");
+        let literal = entry("a:${b}");
         assert!(check_resolved(&reference, &literal, "").is_err());
         assert!(check_resolved(&literal, &reference, "").is_ok());
         assert!(check_resolved(&reference, &reference, "").is_ok(), "the file's values are resolved already");

@@ -246,7 +246,8 @@ mod tests {
         {
             let budget = DiskBudget::default();
             budget.set_load(DeviceLoad { rate, wait_ms: 60_000, ..DeviceLoad::default() });
-            let (mut steps_at, mut bytes) = (vec![at(0); callers_count], 0);
+            let mut steps_at = vec![at(0); callers_count];
+            let mut bytes = 0;
             for now in (0..30_000).map(at) {
                 budget.on_appended(now);
                 for (index, step_at) in steps_at.iter_mut().enumerate().filter(|(_, it)| **it <= now) {
@@ -262,7 +263,9 @@ mod tests {
     /// Other producers saturate the device. Returns the MB/s of compaction and of tiering.
     fn rates(config: &LogConfig, append_rate: u64) -> [u64; 2] {
         let steps = [(Background::Compaction, 4 * MB), (Background::Tiering, MB)];
-        let (budget, mut steps_at, mut bytes) = (congested(), [at(10_000); 2], [0; 2]);
+        let budget = congested();
+        let mut steps_at = [at(10_000); 2];
+        let mut bytes = [0; 2];
         for now in (0..30_000).map(at) {
             budget.on_appended(now);
             budget.earn(now, config, append_rate / 1000);

@@ -73,7 +73,8 @@ impl fmt::Display for LogDirError {
         match self {
             Self::Unreadable(path, error) => write!(f, "{}: {error}", path.display()),
             Self::MetadataElsewhere { found: (found, log), named: (named, other) } => {
-                let (found, named) = (found.display(), named.display());
+                let found = found.display();
+                let named = named.display();
                 write!(
                     f,
                     "Found unexpected metadata location in data directory `{found}/{METADATA_DIR}` (the configured metadata \
@@ -318,7 +319,8 @@ fn placed(found: &dir::LogDir) -> impl Iterator<Item = &PartitionDir> {
 /// Collects all partition directories. Fails if a partition exists in two log dirs.
 fn partitions(disk: &dyn Disk, dirs: &[&Listed<'_>]) -> Result<FoundPartitions, LogDirError> {
     let mut partitions = FoundPartitions::default();
-    let (mut twin, mut count) = (None, 0);
+    let mut twin = None;
+    let mut count = 0;
     for (place, (path, _, found)) in dirs.iter().enumerate() {
         for partition in &found.partitions {
             if let Some(other) = partitions.insert(disk, place as u16, partition) {
@@ -406,7 +408,8 @@ fn metadata_log(config: &StaticConfig) -> (LogConfig, (u64, i64)) {
 }
 
 fn raft_config(origin: &Origin, directory_id: Uuid) -> RaftConfig {
-    let (node, fixed) = (&origin.config.node, &origin.config.fixed);
+    let node = &origin.config.node;
+    let fixed = &origin.config.fixed;
     let endpoints = node.advertised_controller.iter().map(|endpoint| Endpoint {
         name: endpoint.name.clone(),
         host: endpoint.host.clone().unwrap_or_else(|| origin.host.clone()),

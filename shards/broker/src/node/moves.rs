@@ -277,7 +277,8 @@ impl Affinity {
     pub fn on_moved(&mut self, now: Mono) {
         self.clear_votes();
         self.counted_sequence = None;
-        (self.moves_count, self.moved_at) = (self.moves_count.saturating_add(1), Some(now));
+        self.moves_count = self.moves_count.saturating_add(1);
+        self.moved_at = Some(now);
     }
 
     /// Counts votes for another shard. Returns whether the connection has enough such votes to decide on a
@@ -290,14 +291,18 @@ impl Affinity {
             self.candidate_lead -= votes;
         } else {
             self.candidate_lead = votes - self.candidate_lead;
-            (self.candidate, self.candidate_votes) = (owner.0, votes);
+            self.candidate = owner.0;
+            self.candidate_votes = votes;
         }
         self.remote += votes;
         self.remote >= WINDOW_VOTES << self.doublings()
     }
 
     fn clear_votes(&mut self) {
-        (self.local, self.remote, self.candidate_lead, self.candidate_votes) = (0, 0, 0, 0);
+        self.local = 0;
+        self.remote = 0;
+        self.candidate_lead = 0;
+        self.candidate_votes = 0;
     }
 
     fn doublings(&self) -> u32 {

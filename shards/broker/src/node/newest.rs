@@ -46,7 +46,8 @@ impl Subscription {
         if std::mem::replace(&mut self.1, *number) + 1 == *number {
             return Some(Arc::clone(update));
         }
-        let (image, delta) = (Arc::clone(&update.image), Delta::between(shown, &update.image));
+        let image = Arc::clone(&update.image);
+        let delta = Delta::between(shown, &update.image);
         Some(Arc::new(MetadataUpdate { image, delta, offset: update.offset }))
     }
 }
@@ -59,7 +60,8 @@ mod tests {
 
     #[test]
     fn a_late_shard_takes_the_first_image_and_then_the_newest() {
-        let (newest, image) = (Newest::default(), Arc::new(Image::empty()));
+        let newest = Newest::default();
+        let image = Arc::new(Image::empty());
         let messages = [1, 2, 3].map(|offset| {
             let delta = Delta::between(&image, &image);
             Arc::new(MetadataUpdate { image: Arc::clone(&image), delta, offset: Offset(offset) })

@@ -225,7 +225,8 @@ impl Quotas {
     /// Once per window, removes idle meters and the cached quotas, which the clients in use look up again.
     fn maybe_forget(&mut self, now: Mono) {
         if self.forget_at <= now {
-            (self.limits, self.limits_size) = (Map::default(), 0);
+            self.limits = Map::default();
+            self.limits_size = 0;
             let idle_ms_max = self.idle_ms_max(now);
             self.usages.retain(|_, meter| {
                 meter.maybe_retire(now, idle_ms_max);
@@ -452,7 +453,8 @@ mod tests {
         let [on_one, on_four] = [1, 4].map(|count| {
             let mut shards = Shards::new(count);
             let mut next = BTreeSet::from([(0, 0), (1, 1), (2, 2), (3, 3)]);
-            let (mut waits, mut shared_count) = (Vec::new(), 0);
+            let mut waits = Vec::new();
+            let mut shared_count = 0;
             let mut rng = protocol::Rng::new(1);
             while let Some((ms, conn)) = next.pop_first().filter(|(ms, _)| *ms < 120_000) {
                 let shard = conn % usize::from(count);

@@ -83,7 +83,8 @@ impl Node {
 
     /// Returns the connections that have waited for it.
     pub fn on_token_credential(&mut self, derived: TokenCredential) -> Vec<ConnId> {
-        let (entries, key) = (&mut self.authentication.tokens.0, (derived.id, derived.hash as i8));
+        let entries = &mut self.authentication.tokens.0;
+        let key = (derived.id, derived.hash as i8);
         let before = match self.image.tokens.contains_key(&key.0) {
             true => entries.insert(key, Entry::Ready(derived.credential)),
             false => entries.remove(&key),

@@ -167,7 +167,8 @@ pub(super) fn log_configs(now: Mono, node: &mut Node, before: &Image, delta: &De
             _ if *resource == Resource::cluster() => ("broker", "default"),
             _ => continue,
         };
-        let (old, new) = (before.config(resource), node.image.config(resource));
+        let old = before.config(resource);
+        let new = node.image.config(resource);
         node.log_limiter.log(now, effects, Level::Info, "applied dynamic config", || {
             let keys = old.into_iter().chain(new).flat_map(|config| config.keys().map(String::as_str));
             let changed: BTreeSet<&str> = keys

@@ -269,7 +269,8 @@ impl Partition {
                 });
             }
         };
-        let (base, log_append_time) = (placement.base, placement.append_time);
+        let base = placement.base;
+        let log_append_time = placement.append_time;
         let end = self.enqueue(placement, records.freeze(), spare);
         let produce = Produce {
             requester,
@@ -410,7 +411,8 @@ impl Partition {
             _ => {
                 let mut buffers = spare.pop().unwrap_or_default();
                 buffers.push(records);
-                let (file, position) = (placement.file, placement.position);
+                let file = placement.file;
+                let position = placement.position;
                 self.queued.push_back(Queued { file, position, next: position + len, end, buffers });
             }
         }
@@ -438,7 +440,8 @@ impl Partition {
         if self.expiry_timer_at != Mono::NEVER {
             return None;
         }
-        let (hw, end) = (self.hw(), self.safe_end());
+        let hw = self.hw();
+        let end = self.safe_end();
         let kept = self.produces[1].iter().take_while(|produce| produce.end <= end);
         self.expiry_timer_at =
             kept.filter(|produce| produce.end > hw).map(|produce| produce.deadline).min()?;
@@ -590,7 +593,8 @@ impl Partition {
     /// Whether unsynced records will reach `flush.ms`, or exceed a lowered `flush.messages`.
     #[must_use]
     pub fn needs_sync_check(&self) -> bool {
-        let (config, unsynced) = (self.log.config(), self.log.end().0 - self.log.synced_end().0);
+        let config = self.log.config();
+        let unsynced = self.log.end().0 - self.log.synced_end().0;
         unsynced > 0 && (config.flush_ms < i64::MAX || unsynced >= config.flush_messages)
     }
 
@@ -662,7 +666,8 @@ impl Partition {
     /// The end of the records that need no sync for `flush.messages`. Committing no further keeps that
     /// guarantee through a power failure.
     pub(super) fn safe_end(&self) -> Offset {
-        let (end, synced) = (self.log.end(), self.log.synced_end());
+        let end = self.log.end();
+        let synced = self.log.synced_end();
         if end.0 - synced.0 < self.log.config().flush_messages { end } else { synced }
     }
 
@@ -703,7 +708,8 @@ impl Partition {
 
     /// Panics if an invariant does not hold between two turns.
     pub(super) fn check(&self) {
-        let (log, key) = (&self.log, self.key);
+        let log = &self.log;
+        let key = self.key;
         let pending_end = self.queued.back().map(|queued| queued.end);
         let pending_end =
             pending_end.or(self.write_in_flight.as_ref().map(|write_in_flight| write_in_flight.end));

@@ -160,7 +160,8 @@ impl Partition {
                 if let FetchedBy::Follower(FetchingReplica { needs_end: true, .. }) = params.by
                     && let Some(end) = self.log.end_at_batch(&mut range)
                 {
-                    (result.end, result.is_end_exact) = (end, true);
+                    result.end = end;
+                    result.is_end_exact = true;
                 }
                 if params.committed {
                     if self.log.may_hide_marker(offset..range.segment.base.plus(range.segment_span.into())) {
@@ -257,7 +258,8 @@ impl Partition {
             return;
         }
         let found = result.plan.as_ref().map_or(0, |plan| plan.len);
-        let (mut from, mut hw) = (params.offset, Offset(i64::MAX));
+        let mut from = params.offset;
+        let mut hw = Offset(i64::MAX);
         if let FetchedBy::Follower(replica) = &params.by {
             from = result.log_start;
             // A follower's high watermark goes no further than its log.
@@ -305,7 +307,9 @@ impl Partition {
             let others = self.watches.extract_if(.., is_displaced).filter(|it| it.requester != requester);
             fired.extend(others.map(|watch| Fired::Request(watch.requester)));
         }
-        let (hw, from, seen) = (self.hw(), self.log.log_start(), self.log.end());
+        let hw = self.hw();
+        let from = self.log.log_start();
+        let seen = self.log.end();
         self.watches.push(Watch { requester, end: ReadEnd::LogEnd, hw, from, seen, follower: replica.id });
     }
 
@@ -331,7 +335,9 @@ impl Partition {
         if !self.is_keeping_up() && self.followed().is_some() {
             return self.fire_all(fired);
         }
-        let (hw, start, mut watches) = (self.hw(), self.log.log_start(), std::mem::take(&mut self.watches));
+        let hw = self.hw();
+        let start = self.log.log_start();
+        let mut watches = std::mem::take(&mut self.watches);
         watches.retain(|watch| {
             let keep = self.end_for(watch.end) <= watch.seen && hw <= watch.hw && start <= watch.from;
             if !keep {
@@ -365,7 +371,8 @@ impl Partitions {
                 self.on_follower_rejected(now, node, key, &request, replica);
                 return Some(ShardResponse::Fetch(result));
             }
-            let (proposed, responses) = (&mut self.replication.proposed, &mut self.responses);
+            let proposed = &mut self.replication.proposed;
+            let responses = &mut self.responses;
             if replica.is_fresh
                 && partition.acknowledge(
                     now,
@@ -405,7 +412,8 @@ impl Partitions {
                 let counts = &self.identity.shared.stale_counts;
                 partition.maybe_watch_for_shard(&request, requester, counts, &mut result);
                 if result.error == ErrorCode::None && !matches!(requester.kind, RequesterKind::Internal(_)) {
-                    let (log, plan) = (&mut partition.tail, result.plan.as_ref());
+                    let log = &mut partition.tail;
+                    let plan = result.plan.as_ref();
                     result.tail = self.tail.on_fetch(now.mono, log, plan, request.max_bytes);
                 }
                 partition.maybe_watch(&request, requester, &mut result, &mut self.fired);

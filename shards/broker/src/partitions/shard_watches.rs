@@ -137,7 +137,8 @@ impl Partition {
 
     pub(super) fn check_shard_watch(&self) {
         if let Some(watch) = &self.shard_watch {
-            let (snapshot, state) = (&watch.snapshot, self.end_state());
+            let snapshot = &watch.snapshot;
+            let state = self.end_state();
             assert!(!self.must_fire(watch), "{snapshot:?} has missed the change to {state:?}");
             assert_eq!(snapshot.is_stale(), watch.shards.is_empty(), "{snapshot:?}");
         }
@@ -154,7 +155,9 @@ impl Partition {
             Role::Follower(_, epoch) if self.serves_as_follower() && self.is_keeping_up() => (epoch, false),
             Role::Follower(..) | Role::Offline => return None,
         };
-        let (log_start, lso, hw) = (self.log.log_start(), self.end_for(ReadEnd::LastStable), self.hw());
+        let log_start = self.log.log_start();
+        let lso = self.end_for(ReadEnd::LastStable);
+        let hw = self.hw();
         Some(EndState { leader_epoch, is_leader, log_start, lso, hw })
     }
 }

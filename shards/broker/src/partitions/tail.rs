@@ -202,7 +202,8 @@ impl Tail {
 
     /// A range that spans several writes is joined in an entry of its own, which belongs to no log.
     fn find(&mut self, now: Mono, log: &LogTail, plan: &ReadRange) -> Option<Arc<TailBytes>> {
-        let (start, end) = (plan.position, plan.position + u64::from(plan.len));
+        let start = plan.position;
+        let end = plan.position + u64::from(plan.len);
         let mut next = log.newest.filter(|_| log.is_of(&plan.file) && end <= log.end);
         for _ in 0..SEARCHED_COUNT_MAX {
             let Entry { copy, previous } = self.entries.get(next?.checked_sub(self.first_number)? as usize)?;

@@ -206,9 +206,10 @@ impl Partitions {
             name: partition.topic.to_string().into(),
             partitions: vec![key.partition.0],
         };
-        let (producer_partition, transaction) =
-            (batch.producer_partition(key), Arc::clone(&batch.transaction));
-        let (epoch, sequence) = (batch.info.producer_epoch, batch.info.base_sequence);
+        let producer_partition = batch.producer_partition(key);
+        let transaction = Arc::clone(&batch.transaction);
+        let epoch = batch.info.producer_epoch;
+        let sequence = batch.info.base_sequence;
         let mut decided = Vec::new();
         if self.verifier.enqueue(producer_partition, epoch, sequence, batch, &mut decided) {
             let request = AddPartitionsToTxnTransaction {
@@ -232,7 +233,8 @@ impl Partitions {
         request: AddPartitionsToTxnTransaction<'static>,
     ) {
         let Some(batch) = self.verifier.first(producer_partition) else { return };
-        let (token, produce) = (node.token(Issuer::Partition), Arc::clone(&batch.transaction));
+        let token = node.token(Issuer::Partition);
+        let produce = Arc::clone(&batch.transaction);
         self.verifier.on_request_sent(now.mono, producer_partition, token, &request);
         self.verifications.push(token, request, produce);
     }

@@ -114,7 +114,8 @@ impl Partitions {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
             return self.step(node, key, effects);
         };
-        let (size, end) = (partition.written_size(), partition.log.end());
+        let size = partition.written_size();
+        let end = partition.log.end();
         if result.is_err() && partition.followed().is_none() {
             for rejected in partition.log.producers().sequences_from(end) {
                 self.rejections.insert(now.mono, key, rejected, ErrorCode::KafkaStorageError);
@@ -169,7 +170,8 @@ impl Partitions {
                     vec![("partition", name), partition.epoch_field(), ("forgotten", dropped.to_string())];
                 effects.log(Level::Warn, what, fields);
             }
-            let (plan, has_work) = (partition.sync_due(now), partition.log.has_pending_work());
+            let plan = partition.sync_due(now);
+            let has_work = partition.log.has_pending_work();
             self.schedule.add_unsynced(partition);
             if let Some(plan) = plan {
                 self.sync(node, key, plan, effects);

@@ -236,7 +236,8 @@ impl Link {
             if call.request.key == ApiKey::BrokerHeartbeat.code() {
                 self.heartbeat_ms = now.since(call.queued_at).as_millis() as i64;
             }
-            (self.failures_count, self.is_rejected) = (0, false);
+            self.failures_count = 0;
+            self.is_rejected = false;
             return self.complete(now, node, call, result, effects);
         }
         match self.state {
@@ -364,7 +365,8 @@ impl Link {
 
     fn send(&mut self, now: Mono, node: &mut Node, conn: ConnId, call: Call, effects: &mut Effects) {
         self.correlation_id = self.correlation_id.checked_add(1).unwrap_or(1);
-        let (from, out) = (effects.bytes.len(), &mut effects.bytes);
+        let from = effects.bytes.len();
+        let out = &mut effects.bytes;
         match wire::put_request(out, &self.versions, self.correlation_id, &self.client_id, &call.request) {
             Some(sent) => {
                 effects.send_since(conn, from);
@@ -419,7 +421,8 @@ impl Link {
 
     fn close_connection(&mut self, retry_at: Mono, effects: &mut Effects) {
         effects.list.extend(self.conn().map(|conn| Effect::Close { conn }));
-        (self.state, self.response_deadline) = (State::Down { retry_at }, Mono::NEVER);
+        self.state = State::Down { retry_at };
+        self.response_deadline = Mono::NEVER;
         for (_, call) in self.in_flight.drain(..) {
             call.respond(Err(PeerError::Disconnected), effects);
         }

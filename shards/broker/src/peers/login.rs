@@ -61,7 +61,8 @@ impl LoginState {
 
     /// Takes the body of the response to the last request.
     pub fn on_response(self, body: &Bytes, node: &mut Authentication) -> Result<Next, String> {
-        let (Self { login, stage }, reader) = (self, &mut Reader::new(body));
+        let Self { login, stage } = self;
+        let reader = &mut Reader::new(body);
         match (stage, login.clone()) {
             (Stage::Handshake(mechanisms, host), method) => {
                 let response =
@@ -92,7 +93,8 @@ impl LoginState {
                 if let Some(salted) = node.salted_password(&own.password, &challenge.salting) {
                     return Self::send_token(login, challenge.respond(salted));
                 }
-                let (salting, password) = (challenge.salting.clone(), own.password.clone());
+                let salting = challenge.salting.clone();
+                let password = own.password.clone();
                 Ok(Next::Derive(Self { login, stage: Stage::Salting(challenge) }, salting, password))
             }
             (Stage::External(exchange), _) => {

@@ -170,7 +170,8 @@ fn convert(key: ApiKey, side: Side, body: Bytes, from: i16, to: i16) -> Option<B
         // Version 2 has one error for all features.
         let mut response = UpdateFeaturesResponse::decode(&mut Reader::new(&body), from).ok()?;
         if let Some(row) = std::mem::take(&mut response.results).into_iter().find(|row| row.error_code != 0) {
-            (response.error_code, response.error_message) = (row.error_code, row.error_message);
+            response.error_code = row.error_code;
+            response.error_message = row.error_message;
         }
         return encode(&response, to);
     }
@@ -227,7 +228,8 @@ mod tests {
 
     /// Encodes a request for a peer that supports up to `max_version`.
     fn send<'a, Q: Request<'a>>(request: &Q, max_version: i16) -> Option<(Sent, PeerRequest)> {
-        let (key, version) = (Q::KEY.code(), Q::MAX_VERSION);
+        let key = Q::KEY.code();
+        let version = Q::MAX_VERSION;
         let request = PeerRequest { key, version, body: encode(request, version).unwrap(), client: None };
         let versions = Versions(vec![ApiVersion { api_key: key, min_version: 0, max_version }]);
         Some((put_request(&mut Vec::new(), &versions, 7, "me", &request)?, request))

@@ -79,7 +79,8 @@ impl Rejections {
         if self.since.is_none() && now < self.sample_at {
             return None;
         }
-        let (mut rejection, mut others_count) = (None, 0);
+        let mut rejection = None;
+        let mut others_count = 0;
         match result {
             // The Envelope was accepted. The errors within it are the client's.
             Ok(_) if request.client.is_some() => {}
@@ -159,7 +160,9 @@ mod tests {
     type Exchange = (PeerRequest, Result<Bytes, PeerError>);
 
     fn exchange<'a, Q: Request<'a>>(response: &Q::Response<'_>) -> Exchange {
-        let (key, version, mut body) = (Q::KEY.code(), Q::MAX_VERSION, Vec::new());
+        let key = Q::KEY.code();
+        let version = Q::MAX_VERSION;
+        let mut body = Vec::new();
         response.encode(&mut body, version).unwrap();
         (PeerRequest { key, version, body: Bytes::new(), client: None }, Ok(body.into()))
     }

@@ -95,7 +95,8 @@ impl Quorum {
 
     /// Ends every pass: relays the responses that need wait no longer, and sends the queries that are due.
     pub(super) fn release_changes(&mut self, now: Mono, effects: &mut Effects) {
-        let (is_live, shown_end) = (matches!(self.feed, Feed::Live), self.node.metadata_offset.plus(1));
+        let is_live = matches!(self.feed, Feed::Live);
+        let shown_end = self.node.metadata_offset.plus(1);
         // The active controller publishes before it responds.
         let is_here = self.forwarding.is_here();
         let is_shown = |held: &Held| is_live && (is_here || held.end.is_some_and(|end| end <= shown_end));
@@ -107,9 +108,12 @@ impl Quorum {
         for (&token, held) in self.changes.held.iter_mut().filter(|(_, held)| held.query_at <= now) {
             held.query_at = Mono::NEVER;
             let Some(raft) = self.running.as_ref().map(|running| &running.raft) else { continue };
-            let (epoch, position) = (raft.leader_and_epoch().epoch, raft.log_position());
+            let epoch = raft.leader_and_epoch().epoch;
+            let position = raft.log_position();
             let fetch = diskless::fetch_without_id(&self.identity.raft, epoch, position, 1);
-            let (key, version, mut body) = (ApiKey::Fetch.code(), FETCH_VERSION, Vec::new());
+            let key = ApiKey::Fetch.code();
+            let version = FETCH_VERSION;
+            let mut body = Vec::new();
             if wire::encode_request(&mut body, version, &fetch).is_ok() {
                 let request = Box::new(PeerRequest { key, version, body: body.into(), client: None });
                 effects.push(Effect::PeerRequest { token, peer: Peer::Controller, request });
@@ -121,7 +125,8 @@ impl Quorum {
 /// Whether the request changes the metadata, and the response shows that at least one entry has.
 fn has_changed(request: &PeerRequest, response: &[u8]) -> bool {
     fn of<'a, Q: Request<'a>>(request: &'a PeerRequest, response: &'a [u8], is_dry: fn(Q) -> bool) -> bool {
-        let (version, mut successes_count) = (request.version, 0);
+        let version = request.version;
+        let mut successes_count = 0;
         if let Ok(response) = Q::Response::decode(&mut Reader::new(response), version) {
             response.each_error_code(&mut |error| successes_count += usize::from(error == code::NONE));
         }

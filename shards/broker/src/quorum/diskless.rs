@@ -120,7 +120,8 @@ impl Diskless {
             return Ok(self.download.is_some());
         }
         let bytes: &[u8] = if let Records::Bytes(bytes) = &fetched.records { bytes } else { &[] };
-        let (mut at, mut timestamp) = (0, Timestamp::NONE);
+        let mut at = 0;
+        let mut timestamp = Timestamp::NONE;
         for batch in Batches::new(bytes).map_while(Result::ok) {
             let end = batch.next_offset();
             if batch.base_offset() != self.position.end
@@ -169,7 +170,8 @@ pub(super) fn fetch_without_id(
     position: LogPosition,
     bytes_max: i32,
 ) -> Request {
-    let (cluster_id, high_watermark) = (Some(config.cluster_id.clone()), Offset::NONE);
+    let cluster_id = Some(config.cluster_id.clone());
+    let high_watermark = Offset::NONE;
     let replica = NO_REPLICA;
     Request::Fetch(Fetch { cluster_id, replica, epoch, position, wait_ms_max: 0, bytes_max, high_watermark })
 }
@@ -203,7 +205,8 @@ impl Quorum {
             diskless.target = next.map(|peer| Arc::new(Address { host: peer.host.clone(), port: peer.port }));
         }
         let request = diskless.request(&self.identity.raft);
-        let ((key, version), mut body) = (key_and_version(&request), Vec::new());
+        let (key, version) = key_and_version(&request);
+        let mut body = Vec::new();
         if let Some(address) = diskless.target.clone().filter(|_| !self.stopping)
             && encode_request(&mut body, version, &request).is_ok()
         {
@@ -223,9 +226,10 @@ impl Quorum {
         let (Some(diskless), Some(running)) = (&mut self.diskless, &mut self.running) else { return };
         let Some((_, key, version)) = diskless.in_flight.take() else { return };
         diskless.deadline = now.mono.after_ms(POLL_INTERVAL_MS);
-        let (config, target) = (&self.identity.raft, diskless.target.take());
-        let (until, is_reached) =
-            (now.mono.after_ms(config.fetch_timeout_ms), result != Err(PeerError::Unreachable));
+        let config = &self.identity.raft;
+        let target = diskless.target.take();
+        let until = now.mono.after_ms(config.fetch_timeout_ms);
+        let is_reached = result != Err(PeerError::Unreachable);
         let response =
             result.ok().and_then(|body| decode_response(key, version, &body, &config.listener)?.ok());
         match &response {
@@ -247,7 +251,8 @@ impl Quorum {
                 let leader = leader.map(|it| Arc::new(Address { host: it.host.clone(), port: it.port }));
                 diskless.target =
                     leader.filter(|it| at.epoch > diskless.epoch || Some(it) != target.as_ref());
-                (diskless.epoch, diskless.download) = (at.epoch.max(diskless.position.epoch), None);
+                diskless.epoch = at.epoch.max(diskless.position.epoch);
+                diskless.download = None;
                 Ok(false)
             }
             Some(Response::Fetch(fetched)) => {

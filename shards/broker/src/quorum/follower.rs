@@ -44,7 +44,8 @@ impl Quorum {
             self.work(effects);
         }
         let Some(running) = &mut self.running else { return };
-        (running.blocked, running.is_rewriting) = (true, rewrites_log(&effect));
+        running.blocked = true;
+        running.is_rewriting = rewrites_log(&effect);
         let rules = OpenRules {
             config: self.identity.metadata_log.clone(),
             now: now.wall,
@@ -134,7 +135,8 @@ impl Quorum {
         if std::mem::take(&mut running.is_rewriting) {
             running.reserve = Reserve::default();
         }
-        (running.blocked, self.is_full) = (false, false);
+        running.blocked = false;
+        self.is_full = false;
         self.drive(now, effects);
         if self.stopping {
             self.close(effects);
@@ -188,7 +190,8 @@ fn perform(
                 Err(why) => return Ok(RaftWorkResult::BadSnapshot(why)),
             };
             store::reset_log(disk, dir, id.end)?;
-            let (size, last_log_timestamp) = (bytes.len() as u64, contents.last_log_timestamp);
+            let size = bytes.len() as u64;
+            let last_log_timestamp = contents.last_log_timestamp;
             return Ok(RaftWorkResult::Reset(SnapshotFile { id: *id, size, last_log_timestamp }, image));
         }
         _ => debug_assert!(false, "{effect:?} is no work on files"),

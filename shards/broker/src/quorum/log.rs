@@ -89,7 +89,8 @@ impl Quorum {
             let bytes = batches.slice(at..at + batch.total_len());
             at += bytes.len();
             let Some(info) = BatchInfo::parse(&bytes) else { return };
-            let (base, end) = (batch.base_offset(), batch.next_offset());
+            let base = batch.base_offset();
+            let end = batch.next_offset();
             let placed =
                 running.log.plan_append_as_follower(now, batch.leader_epoch(), base, bytes.len(), &info);
             let Ok(placement) = placed else {
@@ -118,7 +119,8 @@ impl Quorum {
             return;
         }
         let Some(first) = writes.waiting.front() else { return };
-        let (file, position) = (FileRef::clone(&first.file), first.position);
+        let file = FileRef::clone(&first.file);
+        let position = first.position;
         let together = writes.waiting.iter().take_while(|write| Arc::ptr_eq(&write.file, &file));
         let buffers: Vec<Bytes> = together.map(|write| Bytes::copy_from_slice(&write.bytes)).collect();
         writes.in_flight_count = buffers.len();
@@ -178,8 +180,9 @@ impl Quorum {
                     && !std::mem::replace(&mut writes.has_tried_reserve, true)
                     && let Some(first) = writes.waiting.front()
                 {
-                    let (file, position, len) =
-                        (FileRef::clone(&first.file), first.position, writes.size as u64);
+                    let file = FileRef::clone(&first.file);
+                    let position = first.position;
+                    let len = writes.size as u64;
                     self.allocate_from_reserve(file, position, len, effects);
                 } else {
                     // Freed space refills the reserve first, so every second retry uses the reserve.
@@ -247,7 +250,8 @@ impl Quorum {
 
     pub(super) fn sync(&mut self, token: SyncToken, plan: SyncPlan, effects: &mut Effects) {
         if let ([file], None) = (&plan.files[..], &plan.dir) {
-            let (operation, file) = (self.node.token(Issuer::Quorum), FileRef::clone(file));
+            let operation = self.node.token(Issuer::Quorum);
+            let file = FileRef::clone(file);
             self.operations.insert(operation, Operation::Sync(token, plan));
             effects.push(Effect::Sync { token: operation, file });
         } else {

@@ -107,7 +107,8 @@ impl Found {
         // The CRC does not cover base offsets. The metadata log has no gaps, so they can be counted instead.
         let mut applied_end = None;
         for (base, segment) in &self.segments {
-            let (mut at, mut next) = (0, *base);
+            let mut at = 0;
+            let mut next = *base;
             for batch in Batches::new(segment) {
                 let batch = batch.and_then(|batch| batch.check_crc().map(|()| batch));
                 let batch = batch.map_err(|error| error.to_string())?;
@@ -135,7 +136,8 @@ impl Found {
 /// Returns the position and offset of the first batch of a segment that the snapshot does not cover. Like
 /// recovery, it skips corruption that the snapshot covers.
 fn skip_covered(mut walk: Walk<'_>, base: Offset, snapshot_end: Offset) -> io::Result<(u64, Offset)> {
-    let (mut position, mut next) = (0, base);
+    let mut position = 0;
+    let mut next = base;
     while next < snapshot_end {
         let after = match walk.next_whole()? {
             Step::End => None,

@@ -117,11 +117,14 @@ impl Listener {
     }
 
     fn start_series(&mut self, at: Mono) {
-        (self.next, self.pauses_ms, self.is_refusing) = (at, &PAUSES_MS, false);
+        self.next = at;
+        self.pauses_ms = &PAUSES_MS;
+        self.is_refusing = false;
     }
 
     fn end_series(&mut self) {
-        (self.next, self.pauses_ms) = (Mono::NEVER, &[]);
+        self.next = Mono::NEVER;
+        self.pauses_ms = &[];
     }
 }
 
@@ -330,7 +333,8 @@ impl Quorum {
         });
         let Some((id, probe, index)) = found else { return };
         let listener = &mut probe.listeners[index];
-        (listener.dial, listener.is_refusing) = (None, result == Err(DialError::Refused));
+        listener.dial = None;
+        listener.is_refusing = result == Err(DialError::Refused);
         if result.is_ok() && !std::mem::replace(&mut listener.was_reached, true) {
             listener.end_series();
         }

@@ -110,7 +110,8 @@ impl Quorum {
             return effects.push(Effect::Fatal(why.into()));
         }
         let Some(running) = &mut self.running else { return };
-        let (identity, image) = (&self.identity, &published.image);
+        let identity = &self.identity;
+        let image = &published.image;
         if identity.raft.controller {
             self.node.metrics.faults.elected(&published.delta);
             self.probes.publish(now.mono, identity, &published.delta);
@@ -181,7 +182,8 @@ impl Quorum {
 
     /// Sends `image` to the shards, whose current image is `shown`.
     pub(super) fn replace_image(&mut self, shown: &Image, image: Arc<Image>, effects: &mut Effects) {
-        let (delta, offset) = (Delta::between(shown, &image), image.provenance.last);
+        let delta = Delta::between(shown, &image);
+        let offset = image.provenance.last;
         self.send_to_shards(MetadataUpdate { image, delta, offset }, effects);
     }
 
@@ -194,7 +196,8 @@ impl Quorum {
         // A NoOp record only advances the offset, which shard 0 reports in ApiVersions. The other shards
         // are not woken for it.
         let update = Arc::new(update);
-        let (mut count, is_first) = (1, !matches!(self.feed, Feed::Live));
+        let mut count = 1;
+        let is_first = !matches!(self.feed, Feed::Live);
         if is_first || !update.delta.is_empty() {
             crate::node::newest::offer(&self.identity.shared.metadata, &update);
             count = self.identity.shards;

@@ -30,8 +30,10 @@ use crate::node::authentication::Uncommitted;
 impl Quorum {
     pub(super) fn find(&mut self, now: Now, effects: &mut Effects) {
         self.started = true;
-        let (path, config) = (self.path.clone(), self.identity.metadata_log.clone());
-        let (last_run, restarted) = (self.last_run(), self.identity.metadata_restarted.clone());
+        let path = self.path.clone();
+        let config = self.identity.metadata_log.clone();
+        let last_run = self.last_run();
+        let restarted = self.identity.metadata_restarted.clone();
         job(effects, move |disk| {
             let find = || {
                 let found = store::find(disk, &path, &config, last_run, now)?;
@@ -341,7 +343,8 @@ fn uncommitted(
 
 /// The image that results if the whole log is committed.
 pub(super) fn whole_log_image(applied: &Replay, unapplied: &VecDeque<UnappliedBatch>) -> Image {
-    let (mut replay, mut timestamp) = (Replay::new(applied.image().clone()), Timestamp::NONE);
+    let mut replay = Replay::new(applied.image().clone());
+    let mut timestamp = Timestamp::NONE;
     // A batch that does not apply stops the node when it is committed.
     let _ = unapplied.iter().try_for_each(|batch| apply(&mut replay, &batch.bytes, &mut timestamp));
     replay.image().clone()

@@ -65,7 +65,8 @@ impl Quorum {
     /// As in Kafka, an active controller registers itself before it handles broker requests.
     pub(super) fn maybe_register(&mut self, now: Now, effects: &mut Effects) {
         let Some(running) = self.running.as_mut().filter(|_| self.identity.raft.controller) else { return };
-        let (identity, registration) = (&*self.identity, &mut self.registration);
+        let identity = &*self.identity;
+        let registration = &mut self.registration;
         let level = running.replay.image().metadata_version();
         let state = running.controller.state();
         // An empty log has a metadata version only once the bootstrap records are committed.

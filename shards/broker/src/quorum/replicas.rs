@@ -163,9 +163,11 @@ impl Quorum {
             }
             Response::FetchSnapshot(piece) => {
                 let SnapshotBytes::Read { bytes_max } = piece.bytes else { return };
-                let (id, position) = (piece.snapshot, piece.position);
+                let id = piece.snapshot;
+                let position = piece.position;
                 let len = piece.size.saturating_sub(position).min(bytes_max.min(RESPONSE_BYTES_MAX).into());
-                let (path, len) = (self.path.clone(), usize::try_from(len).unwrap_or(0));
+                let path = self.path.clone();
+                let len = usize::try_from(len).unwrap_or(0);
                 job(effects, move |disk| {
                     let bytes = io_result(read_snapshot(disk, &path, id, position, len));
                     QuorumJobResult::ReadSnapshot(reading, bytes)

@@ -24,7 +24,8 @@ impl Quorum {
             .and_then(|lifecycle| lifecycle.watchdog())
             .map(|it| it.report(&self.node));
         report.quorum = self.running.as_ref().map(|running| {
-            let (at, log) = (running.raft.leader_and_epoch(), running.raft.log_position());
+            let at = running.raft.leader_and_epoch();
+            let log = running.raft.log_position();
             QuorumReport {
                 leader: at.leader,
                 leader_contact: running.last_leader_contact.map(|(_, at)| at),

@@ -79,7 +79,8 @@ impl Quorum {
         self.next_request += 1;
         let token = self.next_request;
         let made = &mut self.controller_effects;
-        let (client, node) = (origin.client(&self.connections), &self.node);
+        let client = origin.client(&self.connections);
+        let node = &self.node;
         // This node's own requests are always authorized.
         let allows = |operation, resource, name: &str| {
             client.is_none_or(|client| match is_optional(key, operation, resource) {
@@ -212,7 +213,8 @@ impl Quorum {
         effects: &mut Effects,
     ) -> Option<api::Outcome> {
         if head.key == ApiKey::IncrementalAlterConfigs {
-            let (node, client) = (&mut self.node, self.connections.client_mut(request.conn)?);
+            let node = &mut self.node;
+            let client = self.connections.client_mut(request.conn)?;
             if let Some(response) =
                 api::alter_configs::of_controller_loggers(node, client, (head.version, body), effects)
             {
@@ -244,7 +246,8 @@ impl Quorum {
                 let active = self.running.as_ref().and_then(|r| r.raft.leader_and_epoch().leader);
                 let controller = active.unwrap_or(BrokerId::NONE);
                 let client = self.connections.client_mut(request.conn)?;
-                let (node, out) = (&mut self.node, &mut effects.bytes);
+                let node = &mut self.node;
+                let out = &mut effects.bytes;
                 Some(serve(&mut NodeCx { node, client, controller, head, out }, body))
             }
             Handler::Envelope => {

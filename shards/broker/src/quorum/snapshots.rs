@@ -87,7 +87,8 @@ impl Quorum {
             (!is_alone).then(|| names::segment_path(&self.path, running.log.active_base(), names::LOG));
         let (kraft_version, voters) = running.raft.voters_at(end);
         let image = running.replay.image().clone();
-        let (last_timestamp, path) = (running.last_timestamp, self.path.clone());
+        let last_timestamp = running.last_timestamp;
+        let path = self.path.clone();
         let batch_bytes_max = self.identity.raft.batch_bytes_max;
         let write = move |disk: &dyn Disk| -> io::Result<SnapshotFile> {
             if let Some(segment) = unsynced {

@@ -55,7 +55,8 @@ impl Quorum {
         len: u64,
         effects: &mut Effects,
     ) {
-        let (is_controller, len) = (self.identity.raft.controller, len + AHEAD_BYTES);
+        let is_controller = self.identity.raft.controller;
+        let len = len + AHEAD_BYTES;
         job(effects, move |disk| {
             let allocate = || file.get(disk)?.allocate(position, len);
             // Only controllers use the reserve, since no commit depends on an observer's metadata log.

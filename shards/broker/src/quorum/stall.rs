@@ -59,7 +59,8 @@ impl MetadataStall {
     }
 
     pub(super) fn on_progress(&mut self) {
-        (self.disk, self.failure) = (DiskWait::None, None);
+        self.disk = DiskWait::None;
+        self.failure = None;
         self.health.on_progress();
     }
 
@@ -114,7 +115,9 @@ impl Quorum {
         else {
             return;
         };
-        let (identity, image, diskless) = (&self.identity, &self.node.image, self.diskless.as_ref());
+        let identity = &self.identity;
+        let image = &self.node.image;
+        let diskless = self.diskless.as_ref();
         let is_short = self.is_out_of_resources();
         let has_leader = diskless.is_some_and(|it| it.has_leader(now.mono));
         let (cause, has_quorum) = if is_short && !diskless.is_some_and(|it| it.is_current(now.mono)) {
@@ -143,7 +146,8 @@ impl Quorum {
             (Some(State::Healthy), Feed::SteppedDown(shown), _) => {
                 let fields = vec![("offset", self.node.metadata_offset.to_string())];
                 effects.log(Level::Info, "caught up with the metadata log; asking to be unfenced", fields);
-                let (shown, image) = (Arc::clone(shown), Arc::clone(image));
+                let shown = Arc::clone(shown);
+                let image = Arc::clone(image);
                 self.replace_image(&shown, image, effects);
                 self.feed = Feed::Live;
                 self.lifecycle.iter_mut().for_each(|lifecycle| lifecycle.on_metadata_stalled(now, false));

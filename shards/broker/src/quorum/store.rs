@@ -119,7 +119,9 @@ pub fn find(
 /// Scans the batches before `snapshot_end`, and reads the others. A batch that is out of order also ends the
 /// scan, so that recovery reports it.
 fn read_log(disk: &dyn Disk, path: &Path, loaded: &Loaded, snapshot_end: Offset) -> io::Result<StoredLog> {
-    let (mut from, mut covered, mut rest) = (loaded.log_start, Vec::<LogPosition>::new(), Vec::new());
+    let mut from = loaded.log_start;
+    let mut covered = Vec::<LogPosition>::new();
+    let mut rest = Vec::new();
     for segment in loaded.segments.iter().filter(|segment| segment.tip.size > 0) {
         let file = disk.open(&names::segment_path(path, segment.base, names::LOG), OpenMode::Read)?;
         let size = u64::from(segment.tip.size);
@@ -158,7 +160,8 @@ fn read_log(disk: &dyn Disk, path: &Path, loaded: &Loaded, snapshot_end: Offset)
 
 /// Appends as much of the byte range as the file has.
 pub(super) fn read_range(file: &dyn File, range: Range<u64>, bytes: &mut Vec<u8>) -> io::Result<()> {
-    let (before, size) = (bytes.len(), range.end.saturating_sub(range.start));
+    let before = bytes.len();
+    let size = range.end.saturating_sub(range.start);
     if size > FILE_BYTES_MAX {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "file is larger than it may be"));
     }

@@ -341,8 +341,8 @@ impl Fetcher {
             turn.partitions.replication.slow.fetch_wait_ms(now, &turn.node.identity, wait_ms as i32);
         let Some(request) = self.session.request(turn.node, wait_ms) else { return backoff_end };
         let is_catch_up = matches!(self.purpose, Purpose::CatchUp(_));
-        let (max_bytes, may_pipeline) =
-            (request.max_bytes.min(size_max), self.may_pipeline(turn, wait_ms_max));
+        let max_bytes = request.max_bytes.min(size_max);
+        let may_pipeline = self.may_pipeline(turn, wait_ms_max);
         let request = FetchRequest { max_bytes, is_catch_up, may_pipeline, ..request };
         self.may_wait = i64::from(wait_ms) > BRIEF_WAIT_MS_MAX;
         self.send(turn, &request, SentRequest::Fetch);
@@ -402,8 +402,8 @@ impl Fetcher {
         }
         match turn.partitions.readiness(turn.now, turn.node, key) {
             Readiness::Ready(position) => {
-                let (sent, was_served) =
-                    (state.sent.replace(position), std::mem::take(&mut state.was_served));
+                let sent = state.sent.replace(position);
+                let was_served = std::mem::take(&mut state.was_served);
                 if let (Purpose::CatchUp(pace), Some(sent), true) = (&mut self.purpose, sent, was_served) {
                     pace.on_appended(position.offset.0 - sent.offset.0);
                 }
@@ -497,7 +497,8 @@ impl Fetcher {
                     pace.on_committed(entry.high_watermark.saturating_sub(hw));
                 }
                 if let (Purpose::CatchUp(_), Some(records)) = (&self.purpose, &entry.records) {
-                    let (dir, size) = (turn.partitions.dir_of_log(key), records.len() as u64);
+                    let dir = turn.partitions.dir_of_log(key);
+                    let size = records.len() as u64;
                     allowed_at =
                         allowed_at.max(turn.node.charge_background(now, dir, Background::CatchUp, size));
                 }
@@ -519,7 +520,8 @@ impl Fetcher {
                     || (state.behind_hw.is_none() && !matches!(self.purpose, Purpose::CatchUp(_)));
                 match result {
                     Some(Ok(())) if has_records(entry) || entry.end_offset >= 0 => {
-                        (state.was_served, self.session.last_served) = (true, Some(key));
+                        state.was_served = true;
+                        self.session.last_served = Some(key);
                         if !is_steady || !turn.partitions.is_writing(key) {
                             state.mark_dirty(key, &mut self.dirty);
                         } else if self.pipeline.is_none() {

@@ -66,14 +66,18 @@ mod tests {
     /// Fetches records of 1 KiB for ten seconds. Returns the MiB fetched a second, and the KiB of the largest
     /// response.
     fn run(is_busy: bool, round_trip_ms: i64, wait_ms: i64, committed_per_ms: i64) -> (i64, i64) {
-        let (mut pace, mut now, mut sizes, mut hw_at) = (Pace::default(), Mono(0), Vec::new(), Mono(0));
+        let mut pace = Pace::default();
+        let mut now = Mono(0);
+        let mut sizes = Vec::new();
+        let mut hw_at = Mono(0);
         while now < Mono(0).after_ms(10_000) {
             let kib = i64::from(pace.on_fetch(now, is_busy).min(10 << 20) >> 10);
             now = now.after_ms(round_trip_ms);
             pace.on_committed(committed_per_ms * now.since(hw_at).as_millis() as i64);
             pace.on_response(now, now.after_ms(wait_ms));
             pace.on_appended(kib);
-            (hw_at, now) = (now, now.max(pace.paused_until));
+            hw_at = now;
+            now = now.max(pace.paused_until);
             sizes.push(kib);
         }
         ((sizes.iter().sum::<i64>() >> 10) / 10, sizes.into_iter().max().unwrap())

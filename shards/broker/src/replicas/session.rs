@@ -47,7 +47,8 @@ impl Session {
     /// The leader has sent a newer high watermark, and nothing else has changed.
     pub fn on_high_watermark(&mut self, key: PartitionKey, hw: Offset) {
         if let Some((position, is_unsent)) = self.positions.get_mut(&key) {
-            (position.hw, *is_unsent) = (hw, true);
+            position.hw = hw;
+            *is_unsent = true;
         }
     }
 

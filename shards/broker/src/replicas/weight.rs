@@ -40,7 +40,8 @@ mod tests {
 
     /// Whether a partition is heavy after responses of these KiB, one a second.
     fn is_heavy(kibs: &[usize]) -> bool {
-        let (mut weight, mut now) = (Weight::default(), Mono(0));
+        let mut weight = Weight::default();
+        let mut now = Mono(0);
         for kib in kibs {
             now = now.after_ms(1_000);
             weight.on_records(now, kib << 10, 1 << 20);

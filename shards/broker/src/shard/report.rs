@@ -21,7 +21,8 @@ impl Report {
         match request {
             ReportRequest::Alive => Self::Alive,
             ReportRequest::Core => {
-                let (mut report, rebalances) = (CoreReport::of(node), node.metrics.rebalances);
+                let mut report = CoreReport::of(node);
+                let rebalances = node.metrics.rebalances;
                 report.shard = Some(ShardReport {
                     tail: partitions.tail_counts(),
                     scrub: partitions.scrub_counts(),

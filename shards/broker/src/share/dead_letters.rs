@@ -152,7 +152,8 @@ impl SharePartition {
             attempt.letters.truncate(attempt.letters.partition_point(|letter| letter.offset < end).max(1));
             return self.build_dead_letters(turn, None);
         }
-        let (now, may_retry) = (turn.now.mono, self.may_retry(turn.now.mono));
+        let now = turn.now.mono;
+        let may_retry = self.may_retry(turn.now.mono);
         let Some(attempt) = &mut self.dead_letters else { return };
         let reason = attempt.letters.first().and_then(|&DeadLetter { offset: first, .. }| {
             if result.error == ErrorCode::None && first >= result.hw {
@@ -176,7 +177,9 @@ impl SharePartition {
     pub fn on_dead_letter_source_corrupt(&mut self, turn: &mut Turn<'_>, range: &ReadRange, from: Offset) {
         let Some(attempt) = &mut self.dead_letters else { return };
         attempt.corruption = Corruption::Measuring;
-        let (params, segment, position) = (self.origin.params(from), range.segment, range.position as u32);
+        let params = self.origin.params(from);
+        let segment = range.segment;
+        let position = range.position as u32;
         let request = PartitionRequest::FetchAfterCorruption { params, segment, position };
         if let Some(ShardResponse::Fetch(result)) = self.origin.ask(turn, Purpose::DeadLetters, request) {
             self.on_dead_letter_plan(turn, result);
@@ -192,7 +195,8 @@ impl SharePartition {
         let may_report = attempt.corruption == Corruption::Unreported;
         let log_start = turn.partitions.leader(turn.node, self.origin.key).map(|(it, _)| it.log.log_start());
         let from = letters.first().map_or(Offset::ZERO, |it| it.offset).max(log_start.unwrap_or_default());
-        let (token, key) = (self.origin.token, self.origin.key);
+        let token = self.origin.token;
+        let key = self.origin.key;
         let writer = LetterWriter {
             builder: BatchBuilder::new(Offset::ZERO),
             letters: letters.clone(),
@@ -349,7 +353,8 @@ impl SharePartition {
             Obstacle::Transient(_) if self.may_retry(now) => {
                 let is_long = self.outage(now).first_at.after_ms(LONG_OUTAGE_MS) <= now;
                 let backoff_ms = if is_long { LONG_OUTAGE_BACKOFF_MS } else { RETRY_BACKOFF_MS };
-                (attempt.topic, attempt.retry_at) = (None, now.after_ms(backoff_ms));
+                attempt.topic = None;
+                attempt.retry_at = now.after_ms(backoff_ms);
                 self.wake_at(turn, attempt.retry_at);
                 self.dead_letters = Some(attempt);
             }
@@ -407,7 +412,8 @@ impl LetterWriter {
     /// `source` has validated batches, from that of the first letter on. Letters beyond it are left for the
     /// next batch, unless it is empty.
     fn finish(mut self, source: &[u8]) -> LetterBatch {
-        let (mut scratch, mut read_end) = (Scratch::default(), None);
+        let mut scratch = Scratch::default();
+        let mut read_end = None;
         for batch in MixedBatches::new(source).map_while(Result::ok) {
             read_end = Some(batch.last_offset().plus(1));
             if self.next().is_some_and(|letter| letter.offset <= batch.last_offset()) {
@@ -522,7 +528,8 @@ impl LetterWriter {
         // Compaction would remove a letter without a value as a tombstone.
         let value = value.or((key.is_none() && own_key.is_some()).then_some(&[][..]));
         let key = key.or(own_key);
-        let (offset, count) = (letter.offset.to_string(), letter.delivery_count.to_string());
+        let offset = letter.offset.to_string();
+        let count = letter.delivery_count.to_string();
         let message = match letter.is_rejected {
             true => "Offset rejected by client.",
             false => "Offset delivery count exceeded the threshold.",

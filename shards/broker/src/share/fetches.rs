@@ -60,8 +60,11 @@ impl Shares {
             is_probe,
             watcher,
         } = request;
-        let (mut results, mut partitions) = (Results::new(), Vec::new());
-        let (mut reads_count, mut failed, mut awaits_log) = (0, Vec::new(), false);
+        let mut results = Results::new();
+        let mut partitions = Vec::new();
+        let mut reads_count = 0;
+        let mut failed = Vec::new();
+        let mut awaits_log = false;
         for &key in keys.iter() {
             if reads_count == READS_COUNT_MAX {
                 break;
@@ -81,7 +84,8 @@ impl Shares {
                 }
                 Err(_) if turn.partitions.is_awaited_empty(turn.now.mono, turn.node, key) => {
                     // No share-partition can wake the fetch yet.
-                    (awaits_log, deadline) = (true, deadline.min(turn.now.mono.after_ms(NEW_LOG_POLL_MS)));
+                    awaits_log = true;
+                    deadline = deadline.min(turn.now.mono.after_ms(NEW_LOG_POLL_MS));
                 }
                 Err(error) => results.push((key, Err(error))),
                 Ok(Attempt::Records(records)) => {
@@ -106,8 +110,10 @@ impl Shares {
             }
             let timer_at = deadline.max(now.after_ms(1));
             turn.node.timers.insert(timer_at, Timer::ShareFetch(id));
-            let (deadline_max, partitions) = (timer_at.after_ms(BUSY_GRACE_MS), partitions.clone());
-            let (healthy_count, errors) = (partitions.len(), results);
+            let deadline_max = timer_at.after_ms(BUSY_GRACE_MS);
+            let partitions = partitions.clone();
+            let healthy_count = partitions.len();
+            let errors = results;
             let fetch = PendingFetch {
                 requester,
                 demand,
@@ -135,7 +141,8 @@ impl Shares {
         while let Some(partition) = self.partitions.get_mut(&token)
             && let Some(&id) = partition.fetches.get(index)
         {
-            let (fetch, key) = (&self.fetches[&id], partition.origin.key);
+            let fetch = &self.fetches[&id];
+            let key = partition.origin.key;
             match partition.fetch(turn, &fetch.demand, fetch.generation, fetch.is_probe) {
                 Ok(Attempt::Nothing) => break,
                 Ok(Attempt::TooFew) => index += 1,
@@ -172,7 +179,8 @@ impl Shares {
     pub(super) fn reload(&mut self, turn: &mut Turn<'_>, token: Token) {
         let Some(partition) = self.partitions.get_mut(&token) else { return };
         let ids = std::mem::take(&mut partition.fetches);
-        let (group, Origin { key, epoch, .. }) = (Arc::clone(&partition.group), partition.origin);
+        let group = Arc::clone(&partition.group);
+        let Origin { key, epoch, .. } = partition.origin;
         self.unload(turn, token, ErrorCode::NotLeaderOrFollower);
         if ids.is_empty() {
             return;

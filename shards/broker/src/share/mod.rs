@@ -200,7 +200,8 @@ impl Shares {
         let Some(partition) = self.partitions.get_mut(&token) else { return };
         match result {
             ShareJobResult::Scanned(range, from, batches) => {
-                let (origin, committed) = (partition.origin, partition.settings.reads_committed);
+                let origin = partition.origin;
+                let committed = partition.settings.reads_committed;
                 match partition.source.on_scanned(turn, origin, (range, from), batches, committed) {
                     Ok(()) => partition.wake_at(turn, partition.source.deadline()),
                     Err(error) => self.fail_fetches(turn, token, error),

@@ -126,7 +126,8 @@ impl SharePartition {
         generation: u64,
         is_probe: bool,
     ) -> Result<Attempt, ErrorCode> {
-        let (now, limits) = (turn.now.mono, self.settings.limits);
+        let now = turn.now.mono;
+        let limits = self.settings.limits;
         self.used_at = now;
         if self.busy_since().is_none() {
             self.busy_since = now;
@@ -189,7 +190,9 @@ impl SharePartition {
             if let Some(acquired) = acquired {
                 self.is_abandoned = false;
                 self.wake_at(turn, now.after_ms(limits.lock_duration_ms.into()));
-                let (position, len, deliveries) = (acquired.position, acquired.len, acquired.deliveries);
+                let position = acquired.position;
+                let len = acquired.len;
+                let deliveries = acquired.deliveries;
                 return Ok(Attempt::Records(Records { source, position, len, deliveries }));
             }
         }
@@ -202,7 +205,8 @@ impl SharePartition {
         if !self.is_active() {
             return None;
         }
-        let (limits, committed) = (self.settings.limits, self.settings.reads_committed);
+        let limits = self.settings.limits;
+        let committed = self.settings.reads_committed;
         let (partition, epoch) = turn.partitions.leader(turn.node, self.origin.key).ok()?;
         self.window.truncate(partition.log.log_start(), &limits);
         let end = partition.end_for(if committed { ReadEnd::LastStable } else { ReadEnd::HighWatermark });
@@ -227,7 +231,8 @@ impl SharePartition {
         holder: Holder,
         acknowledgements: &[Acknowledgement],
     ) {
-        let (now, limits) = (turn.now.mono, self.settings.limits);
+        let now = turn.now.mono;
+        let limits = self.settings.limits;
         self.used_at = now;
         let result = match self.stage {
             Stage::Active | Stage::Verifying => {
@@ -454,7 +459,8 @@ impl SharePartition {
 
     fn maybe_load(&mut self, turn: &mut Turn<'_>) {
         if self.stage == Stage::Unloaded && self.retry_at <= turn.now.mono {
-            (self.stage, self.busy_since) = (Stage::ReadingState, turn.now.mono);
+            self.stage = Stage::ReadingState;
+            self.busy_since = turn.now.mono;
             self.wake_at(turn, turn.now.mono.after_ms(IDLE_MS));
             self.read(turn);
         }
@@ -531,7 +537,8 @@ impl SharePartition {
     }
 
     fn send(&self, turn: &mut Turn<'_>, operation: Operation) {
-        let (group, key) = (Arc::clone(&self.group), self.origin.key);
+        let group = Arc::clone(&self.group);
+        let key = self.origin.key;
         let key = SharePartitionKey { group, topic: key.topic, partition: key.partition.0 };
         let requester = Purpose::State.requester(turn.node, self.origin.token);
         persister::send(turn.node, requester, share_state::Request { key, operation });

@@ -68,7 +68,8 @@ impl Sessions {
             _ => {}
         }
         let before = known.map(|session| Arc::clone(&session.shared.partitions)).unwrap_or_default();
-        let (before_count, others_count) = (before.len(), self.partitions_count - before.len());
+        let before_count = before.len();
+        let others_count = self.partitions_count - before.len();
         let (partitions, added) = match &update {
             Some(update) if epoch == 0 => (update.wanted.as_slice().into(), update.wanted.clone()),
             Some(update) if epoch > 0 => apply(before, update),
@@ -137,7 +138,8 @@ impl Sessions {
         let oversized = self.groups.iter().filter(|(_, members)| members.len() > members_max);
         let (group, members) = oversized.max_by_key(|(group, members)| (members.len(), *group))?;
         let (member, _) = members.iter().min_by_key(|(_, session)| session.shared.used_at.load(Relaxed))?;
-        let (group, member) = (Arc::clone(group), Arc::clone(member));
+        let group = Arc::clone(group);
+        let member = Arc::clone(member);
         self.close(group, &member)
     }
 
@@ -191,11 +193,13 @@ mod tests {
         let keys = Vec::from_iter((0..50_000).map(key));
         let open = |sessions: &mut Sessions, group: &str, member: usize, count: usize| {
             let update = Some(SessionUpdate { wanted: keys[..count].to_vec(), forgotten: Vec::new() });
-            let (group, member) = (group.into(), member.to_string().into());
+            let group = group.into();
+            let member = member.to_string().into();
             let request = SessionRequest { group, member, epoch: 0, connection: ConnectionTag(0), update };
             sessions.handle(request, 100, 1, 0).err()
         };
-        let (mut sessions, rejected) = (Sessions::default(), Some(ErrorCode::ShareSessionLimitReached));
+        let mut sessions = Sessions::default();
+        let rejected = Some(ErrorCode::ShareSessionLimitReached);
         for group in ["g", "h"] {
             for member in 0..20 {
                 assert_eq!(open(&mut sessions, group, member, keys.len()), None);

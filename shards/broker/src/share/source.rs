@@ -219,7 +219,8 @@ impl Source {
         result: FetchResult,
     ) -> Result<(), ErrorCode> {
         let is_current = !std::mem::take(&mut self.is_outdated);
-        let (from, now) = (self.reading.take().filter(|_| is_current), turn.now.mono);
+        let from = self.reading.take().filter(|_| is_current);
+        let now = turn.now.mono;
         if let Some((from, bytes)) = from.zip(result.remote_records()) {
             self.keep(now, from, bytes.clone(), result.aborted.as_deref().unwrap_or_default());
             return Ok(());
@@ -254,7 +255,8 @@ impl Source {
     /// Keeps batches from remote storage while they are delivered.
     fn keep(&mut self, now: Mono, from: Offset, bytes: Bytes, aborted: &[AbortedTransaction]) {
         let batches = scan_remote(&bytes, from, aborted);
-        let (source, expires_at) = (BatchSource::Memory(bytes), now.after_ms(SCAN_LIFETIME_MS));
+        let source = BatchSource::Memory(bytes);
+        let expires_at = now.after_ms(SCAN_LIFETIME_MS);
         self.scan = Some(Box::new(Scan { source, segment: None, from, batches, expires_at }));
     }
 
@@ -298,7 +300,8 @@ impl Source {
         batches: IoResult<Vec<BatchPosition>>,
         committed: bool,
     ) -> Result<(), ErrorCode> {
-        (self.reading, self.is_outdated) = (None, false);
+        self.reading = None;
+        self.is_outdated = false;
         let (partition, _) = turn.partitions.leader(turn.node, origin.key)?;
         if !partition.log.has_file(range.segment) {
             return Ok(());
@@ -306,7 +309,9 @@ impl Source {
         let mut batches = batches.unwrap_or_default();
         if batches.is_empty() {
             // The partition measures the hole, or finds its log dir failed.
-            let (params, segment, position) = (origin.params(from), range.segment, range.position as u32);
+            let params = origin.params(from);
+            let segment = range.segment;
+            let position = range.position as u32;
             let request = PartitionRequest::FetchAfterCorruption { params, segment, position };
             origin.ask(turn, Purpose::Untracked, request);
             return Err(ErrorCode::KafkaStorageError);
@@ -317,7 +322,8 @@ impl Source {
             mark_aborted(&partition.log, from, &mut batches);
         }
         let expires_at = turn.now.mono.after_ms(SCAN_LIFETIME_MS);
-        let (source, segment) = (BatchSource::File(range.file), Some(range.segment));
+        let source = BatchSource::File(range.file);
+        let segment = Some(range.segment);
         self.scan = Some(Box::new(Scan { source, segment, from, batches, expires_at }));
         Ok(())
     }
@@ -329,7 +335,8 @@ impl Source {
 
     /// The deadline has passed.
     pub fn drop_scan(&mut self) {
-        (self.scan, self.retry_at) = (None, None);
+        self.scan = None;
+        self.retry_at = None;
     }
 }
 
@@ -374,7 +381,10 @@ fn mark_aborted(log: &Log, from: Offset, batches: &mut [BatchPosition]) {
 fn scan_remote(bytes: &Bytes, from: Offset, aborted: &[AbortedTransaction]) -> Vec<BatchPosition> {
     let mut aborted: Vec<_> = aborted.iter().map(|txn| (Offset(txn.first_offset), txn.producer_id)).collect();
     aborted.sort_unstable_by(|a, b| b.cmp(a));
-    let (mut batches, mut aborting, mut at, mut next) = (Vec::new(), Set::default(), 0, from);
+    let mut batches = Vec::new();
+    let mut aborting = Set::default();
+    let mut at = 0;
+    let mut next = from;
     while batches.len() < SCAN_BATCHES_COUNT_MAX
         && let Ok(header) = Header::parse(&bytes[at..])
         && header.size as usize <= bytes.len() - at
@@ -387,7 +397,8 @@ fn scan_remote(bytes: &Bytes, from: Offset, aborted: &[AbortedTransaction]) -> V
         }
         let mut batch = place_of(&header, at as u32, next);
         batch.is_aborted = batch.producer.is_some_and(|producer| aborting.contains(&producer.0));
-        (at, next) = (at + header.size as usize, batch.end);
+        at = at + header.size as usize;
+        next = batch.end;
         batches.push(batch);
     }
     batches
@@ -412,11 +423,15 @@ fn scan(disk: &dyn Disk, range: &ReadRange, from: Offset) -> io::Result<Vec<Batc
     // Only the headers of a resident range are read, a block at a time.
     let mut block =
         if range.resident { vec![0; BLOCK_BYTES] } else { valid_batches(disk, range, from)?.bytes };
-    let (mut block_at, mut block_len) = (0, if range.resident { 0 } else { block.len() });
-    let (mut batches, mut at, mut next) = (Vec::new(), 0, from);
+    let mut block_at = 0;
+    let mut block_len = if range.resident { 0 } else { block.len() };
+    let mut batches = Vec::new();
+    let mut at = 0;
+    let mut next = from;
     while at < range.len as usize && batches.len() < SCAN_BATCHES_COUNT_MAX {
         if range.resident && at + HEADER_BYTES > block_at + block_len {
-            (block_at, block_len) = (at, read_full(file, &mut block, range.position + at as u64)?);
+            block_len = read_full(file, &mut block, range.position + at as u64)?;
+            block_at = at;
         }
         let bytes = block[..block_len].get(at - block_at..).unwrap_or_default();
         let Ok(header) = Header::parse(bytes) else { break };

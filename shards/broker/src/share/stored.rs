@@ -57,7 +57,8 @@ impl StoredState {
 
     /// When a fetch must next call `admit`, given that it was last called at `now`.
     pub fn next_verification(&self, now: Mono) -> Mono {
-        let (earliest, latest) = (now.after_ms(VISIT_INTERVAL_MS_MIN), now.after_ms(VERIFY_INTERVAL_MS));
+        let earliest = now.after_ms(VISIT_INTERVAL_MS_MIN);
+        let latest = now.after_ms(VERIFY_INTERVAL_MS);
         if self.expires_at <= now { latest } else { self.expires_at.clamp(earliest, latest) }
     }
 
@@ -87,26 +88,31 @@ impl StoredState {
     }
 
     pub fn on_read(&mut self, now: Mono, state: &PartitionState) {
-        (self.epoch, self.committed) = (state.state_epoch, extent(state));
+        self.epoch = state.state_epoch;
+        self.committed = extent(state);
         self.sent.0 = self.sent.0.max(state.start_offset);
-        (self.generation_verified, self.expires_at) =
-            (self.generation_reading, now.after_ms(VERIFY_INTERVAL_MS));
-        (self.is_wanted, self.was_read_last) = (false, true);
+        self.generation_verified = self.generation_reading;
+        self.expires_at = now.after_ms(VERIFY_INTERVAL_MS);
+        self.is_wanted = false;
+        self.was_read_last = true;
     }
 
     /// The next fetch asks for another read.
     pub fn on_read_failed(&mut self) {
-        (self.generation_seen, self.is_wanted) = (self.generation_verified, false);
+        self.generation_seen = self.generation_verified;
+        self.is_wanted = false;
     }
 
     /// For a persister that stores nothing. The state is never verified.
     pub fn set_memory_only(&mut self) {
         self.is_memory_only = true;
-        (self.generation_verified, self.expires_at) = (u64::MAX, Mono::NEVER);
+        self.generation_verified = u64::MAX;
+        self.expires_at = Mono::NEVER;
     }
 
     pub fn begin_write(&mut self, change: &PartitionState) {
-        (self.sent, self.was_read_last) = (extent(change), false);
+        self.sent = extent(change);
+        self.was_read_last = false;
     }
 
     pub fn on_written(&mut self) {

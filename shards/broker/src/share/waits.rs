@@ -23,7 +23,8 @@ pub struct PendingWait {
 
 impl Shares {
     pub(super) fn wait(&mut self, turn: &mut Turn<'_>, requester: Requester, request: WaitRequest) {
-        let (session, holder) = (&request.session, request.session.holder);
+        let session = &request.session;
+        let holder = request.session.holder;
         if session.is_retired() || self.waits.contains_key(&holder) || session.has_waiter.swap(true, SeqCst) {
             return respond(turn, requester, ShareResponse::WaitRejected);
         }

@@ -71,7 +71,8 @@ impl SessionWatch {
 impl Shares {
     /// Starts or renews a watch, after a fetch has tried all the session's share-partitions on this shard.
     pub(super) fn watch(&mut self, turn: &mut Turn<'_>, session: Arc<SharedSession>, tokens: &[Token]) {
-        let (now, holder) = (turn.now.mono, session.holder);
+        let now = turn.now.mono;
+        let holder = session.holder;
         let due = tokens.iter().map(|token| self.partitions[token].next_verification(now)).min();
         let Some(expires_at) = due.filter(|_| !session.is_retired()) else { return };
         if let Some(watch) = self.watches.get_mut(&holder).filter(|it| Arc::ptr_eq(&it.session, &session)) {
@@ -85,7 +86,9 @@ impl Shares {
             partition.watchers.holders.push_back(holder);
             active_count += usize::from(partition.watchers.idle_at.is_none());
         }
-        let (shard, partitions, timer_at) = (turn.node.core, tokens.to_vec(), now.after_ms(EXPIRY_CHECK_MS));
+        let shard = turn.node.core;
+        let partitions = tokens.to_vec();
+        let timer_at = now.after_ms(EXPIRY_CHECK_MS);
         turn.node.timers.insert(timer_at, Timer::ShareWatch(holder));
         let watch = SessionWatch { session, shard, partitions, active_count, expires_at, timer_at };
         watch.publish();
@@ -97,7 +100,8 @@ impl Shares {
         let watched = self.partitions.get_mut(&token).filter(|it| !it.watchers.holders.is_empty());
         let Some(partition) = watched else { return };
         let idle_at = partition.watch_log_end(turn);
-        let (watchers, is_idle) = (&mut partition.watchers, idle_at.is_some());
+        let watchers = &mut partition.watchers;
+        let is_idle = idle_at.is_some();
         if std::mem::replace(&mut watchers.idle_at, idle_at).is_some() != is_idle {
             for holder in &watchers.holders {
                 let watch = self.watches.get_mut(holder).expect("a watch that ends leaves its partitions");

@@ -270,7 +270,8 @@ impl Window {
         let invalid_state = |message| Err((ErrorCode::InvalidRecordState, Some(message)));
         let start = self.start;
         let current = acknowledgements.iter().filter(|it| it.end > start);
-        let (mut previous_end, mut must_write) = (start, false);
+        let mut previous_end = start;
+        let mut must_write = false;
         for &Acknowledgement { first, end, kind } in current.clone() {
             let first = first.max(start);
             if kind == AcknowledgeType::Renew && !limits.may_renew {
@@ -374,7 +375,8 @@ impl Window {
     /// [`Self::roll_back`].
     pub fn begin_write(&mut self) -> Update {
         self.has_unwritten = false;
-        let (mut batches, mut complete_count) = (Vec::<StateBatch>::new(), 0);
+        let mut batches = Vec::<StateBatch>::new();
+        let mut complete_count = 0;
         for range in &mut self.ranges {
             let is_complete = range.is_done()
                 || matches!(range.pending, Pending::Queued(Stored::Acknowledged | Stored::Archived));
@@ -426,7 +428,8 @@ impl Window {
                 range.pending = Pending::Queued(stored);
                 self.has_unwritten = true;
             } else {
-                (range.pending, range.is_rejected) = (Pending::None, false);
+                range.pending = Pending::None;
+                range.is_rejected = false;
             }
         }
         self.normalize();
@@ -526,7 +529,8 @@ impl Window {
         let (Some(first), Some(last)) = (edits.clone().next(), edits.clone().next_back()) else { return };
         let from = self.ranges.partition_point(|range| range.end < first.0);
         let to = self.ranges.partition_point(|range| range.first <= last.1);
-        let (mut edits, mut rebuilt) = (edits.peekable(), Vec::<Range>::with_capacity(to - from + 2));
+        let mut edits = edits.peekable();
+        let mut rebuilt = Vec::<Range>::with_capacity(to - from + 2);
         for mut rest in self.ranges[from..to].iter().copied() {
             while rest.first < rest.end {
                 while edits.next_if(|edit| edit.1 <= rest.first).is_some() {}
@@ -584,7 +588,8 @@ struct Selection<'a> {
 
 impl<'a> Selection<'a> {
     fn new(demand: &'a Demand, limits: &'a Limits, bound: Offset) -> Self {
-        let (deliveries, archived) = (Vec::new(), Vec::new());
+        let deliveries = Vec::new();
+        let archived = Vec::new();
         let records_left = demand.records_max;
         Self { demand, limits, bound, records_left, singled_count: None, deliveries, archived, bytes: None }
     }
@@ -632,7 +637,8 @@ impl<'a> Selection<'a> {
     /// halve each time, and the last attempt is made alone. So one bad record does not cause its whole batch
     /// to be archived.
     fn take_count(&mut self, range: &Range) -> i64 {
-        let (count, limit) = (range.delivery_count, self.limits.delivery_count);
+        let count = range.delivery_count;
+        let limit = self.limits.delivery_count;
         let threshold = ((limit + 1) / 2).max(2);
         if count >= threshold && self.deliveries.is_empty() {
             let most = if count == limit - 1 { 1 } else { i64::from(range.span) >> (count - threshold + 1) };

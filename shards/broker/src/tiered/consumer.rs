@@ -112,7 +112,8 @@ impl Consumer {
             let fields = || vec![("partitions", count.to_string()), ("configured", configured.to_string())];
             turn.node.log_limiter.log(turn.now.mono, turn.effects, Level::Error, message, fields);
         }
-        (self.topic_id, self.is_dirty) = (topic_id, true);
+        self.topic_id = topic_id;
+        self.is_dirty = true;
     }
 
     /// Sends the requests that are due. Returns when to be called again.
@@ -179,7 +180,8 @@ impl Consumer {
     pub fn on_watch_fired(&mut self, token: Token) {
         for cursor in self.cursors.values_mut().filter(|cursor| cursor.activity == Activity::Watching(token))
         {
-            (cursor.activity, self.is_dirty) = (Activity::Idle, true);
+            cursor.activity = Activity::Idle;
+            self.is_dirty = true;
         }
     }
 
@@ -198,7 +200,8 @@ impl Consumer {
                 match result.plan {
                     Some(range) => read_here(turn, token, partition, cursor.fetch_offset(), range),
                     None if result.readiness == Readiness::Watching => {
-                        (cursor.activity, cursor.failures_count) = (Activity::Watching(token), 0);
+                        cursor.activity = Activity::Watching(token);
+                        cursor.failures_count = 0;
                         self.is_dirty |= cursor.needs_end_offset();
                     }
                     None => self.fail(turn, partition, ErrorCode::OffsetNotAvailable),
@@ -231,7 +234,9 @@ impl Consumer {
 
     pub fn on_decoded(&mut self, turn: &mut Turn<'_>, token: Token, chunks: Vec<MetadataChunk>) {
         for chunk in chunks {
-            let (partition, is_stuck, count) = (chunk.partition, chunk.is_stuck, chunk.malformed_count);
+            let partition = chunk.partition;
+            let is_stuck = chunk.is_stuck;
+            let count = chunk.malformed_count;
             let cursor = self.cursors.get_mut(&partition);
             let Some(cursor) = cursor.filter(|it| it.activity == Activity::InFlight(token)) else { continue };
             if count > 0 {
@@ -239,7 +244,9 @@ impl Consumer {
                 let fields = || vec![("partition", partition.to_string()), ("count", count.to_string())];
                 turn.node.log_limiter.log(turn.now.mono, turn.effects, Level::Warn, message, fields);
             }
-            let (from, next, corrupt_at) = (cursor.fetch_offset(), chunk.next, chunk.corrupt_at);
+            let from = cursor.fetch_offset();
+            let next = chunk.next;
+            let corrupt_at = chunk.corrupt_at;
             cursor.apply(chunk, &mut turn.partitions.remote_logs);
             if let Some(((segment, position), led)) = corrupt_at.zip(topic::leader_of(turn.node, partition)) {
                 // The partition records a hole, and repairs it from a replica. The next read waits for that,
@@ -273,7 +280,8 @@ impl Consumer {
         match (result, self.cursors.get_mut(&partition)) {
             (Ok(offset), Some(cursor)) if offset >= Offset::ZERO => {
                 cursor.on_offset(offset, &mut turn.partitions.remote_logs);
-                (cursor.activity, self.is_dirty) = (Activity::Idle, true);
+                cursor.activity = Activity::Idle;
+                self.is_dirty = true;
             }
             _ => self.fail(turn, partition, result.err().unwrap_or(ErrorCode::OffsetNotAvailable)),
         }
@@ -314,7 +322,8 @@ impl Consumer {
         self.fetches.retain(|_, fetch| *fetch != token);
         for cursor in self.cursors.values_mut().filter(|cursor| cursor.activity == Activity::InFlight(token))
         {
-            (cursor.activity, cursor.failures_count) = (Activity::Idle, 0);
+            cursor.activity = Activity::Idle;
+            cursor.failures_count = 0;
         }
         self.is_dirty = true;
     }
@@ -341,7 +350,8 @@ impl Consumer {
 
 fn cancel_watch(node: &mut Node, topic_id: Option<Uuid>, partition: PartitionIndex, cursor: &mut Cursor) {
     if let (Activity::Watching(token), Some(topic)) = (cursor.activity, topic_id) {
-        let (requester, key) = (topic::requester(node, token), PartitionKey { topic, partition });
+        let requester = topic::requester(node, token);
+        let key = PartitionKey { topic, partition };
         node.send(node.identity.owner(key), Mesh::CancelWatch { requester, key });
         cursor.activity = Activity::Idle;
     }

@@ -169,7 +169,8 @@ impl Copier {
             ));
         }
         if is_replicated && self.checked != Some((epoch, closed.file)) {
-            (self.state, self.epoch) = (State::Checking(closed.file), epoch);
+            self.state = State::Checking(closed.file);
+            self.epoch = epoch;
             return Step::Check(SegmentCheck::new(&closed));
         }
         let segment = RemoteSegment::new(
@@ -187,14 +188,16 @@ impl Copier {
             return Step::Failed(format!("the segment at offset {} has no leader epoch", closed.base));
         }
         let stored = segment.stored(cx.topic, cx.key.topic, cx.key.partition);
-        (self.state, self.epoch) = (State::Preparing(segment), epoch);
+        self.state = State::Preparing(segment);
+        self.epoch = epoch;
         Step::Prepare(closed, stored)
     }
 
     fn on_checked(&mut self, cx: &mut Context<'_, '_>, file: SegmentId, result: CheckResult) -> Step {
         match result {
             CheckResult::Paused(check) => {
-                let (now, dir) = (cx.turn.now.mono, cx.turn.partitions.dir_of_log(cx.key));
+                let now = cx.turn.now.mono;
+                let dir = cx.turn.partitions.dir_of_log(cx.key);
                 let allowed_at =
                     cx.turn.node.charge_background(now, dir, Background::Tiering, CHECK_BYTES_MAX.into());
                 if allowed_at > now {
@@ -287,7 +290,8 @@ impl Copier {
     fn finish(&mut self, cx: &mut Context<'_, '_>, segment: StoredSegment) -> Step {
         match cx.index().get(segment.id).map(|known| known.state) {
             Some(SegmentState::CopyStarted) if self.is_still_copying(cx) => {
-                let (id, custom_metadata) = (segment.id, segment.custom_metadata.to_vec());
+                let id = segment.id;
+                let custom_metadata = segment.custom_metadata.to_vec();
                 self.state = State::Finishing(segment);
                 Step::Write(vec![Change::Update { id, state: SegmentState::CopyFinished, custom_metadata }])
             }

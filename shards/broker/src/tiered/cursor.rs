@@ -124,7 +124,8 @@ impl Cursor {
     /// Handles the ListOffsets response of the current stage.
     pub fn on_offset(&mut self, offset: Offset, logs: &mut Map<PartitionKey, RemoteLog>) {
         if self.stage == Stage::ListingStart {
-            (self.head, self.replay_next) = (self.head.max(offset), self.replay_next.max(offset));
+            self.head = self.head.max(offset);
+            self.replay_next = self.replay_next.max(offset);
             self.list_end();
         } else {
             // An unclean election may have truncated the partition.
@@ -243,7 +244,8 @@ mod tests {
     }
 
     fn chunk(at: Offset) -> MetadataChunk {
-        let (id, PartitionKey { topic, partition }) = (Uuid([at.0 as u8; 16]), key(at.0 as i32 % 2));
+        let id = Uuid([at.0 as u8; 16]);
+        let PartitionKey { topic, partition } = key(at.0 as i32 % 2);
         let change = Change::Add(RemoteSegment::new(id, at, at, 1, Timestamp(0), true, Vec::new()));
         let records = vec![(at, SegmentRecord { topic: "t".into(), topic_id: topic, partition, change })];
         MetadataChunk {

@@ -107,7 +107,8 @@ mod tests {
 
     #[test]
     fn a_large_compressed_batch_is_read_in_chunks_that_have_each_record_once() {
-        let (id, partition) = (Uuid([1; 16]), PartitionIndex(0));
+        let id = Uuid([1; 16]);
+        let partition = PartitionIndex(0);
         let change = Change::Update { id, state: SegmentState::DeleteStarted, custom_metadata: Vec::new() };
         let value =
             SegmentRecord { topic: "t".into(), topic_id: id, partition, change }.encode(1, Timestamp(1));

@@ -60,7 +60,8 @@ impl Expirer {
             _ => None,
         };
         self.lag = Backlog::default();
-        let (now, current_at) = (cx.turn.now.mono, cx.turn.node.metadata_current_at);
+        let now = cx.turn.now.mono;
+        let current_at = cx.turn.node.metadata_current_at;
         if let Some(from) = deleted_from {
             return if current_at >= Some(from) {
                 self.delete_all(cx)
@@ -119,7 +120,8 @@ impl Expirer {
         let Ok((partition, remote)) = turn.partitions.tiered(turn.node, cx.key, turn.effects) else {
             return Step::Idle;
         };
-        let (log, config) = (&partition.log, &partition.config);
+        let log = &partition.log;
+        let config = &partition.config;
         let lineage = lineage_of(log);
         let limit = |retention: i64| u64::try_from(retention).ok().filter(|_| config.is_deleted());
         let oldest =

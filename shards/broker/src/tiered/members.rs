@@ -127,7 +127,8 @@ impl Tiered {
         key: PartitionKey,
         result: &Result<Bytes, PeerError>,
     ) {
-        let (now, mut backoff_ms) = (turn.now.mono, 0);
+        let now = turn.now.mono;
+        let mut backoff_ms = 0;
         let member = self.members.get_mut(&key).expect("a member stays while its tasks run");
         if let PartitionState::Restorable { query_from, rank } = member.state
             && query_from <= now
@@ -165,7 +166,8 @@ impl Tiered {
     }
 
     fn on_topic_deleted(&mut self, turn: &mut Turn<'_>, before: &Image, delta: &TopicDelta) {
-        let (topic, id) = (&delta.topic, turn.node.identity.id);
+        let topic = &delta.topic;
+        let id = turn.node.identity.id;
         let is_set = |key: &str| {
             let value = before.topic_config(&topic.name).and_then(|config| config.get(key));
             value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
@@ -209,7 +211,8 @@ impl Tiered {
             turn.partitions.restorable.remove(&key);
         }
         let member = self.members.entry(key).or_default();
-        (member.topic, member.state) = (Arc::clone(topic), state);
+        member.topic = Arc::clone(topic);
+        member.state = state;
         let wakes =
             member.runs.each_ref().map(|run| is_new || (run.due.is_some() && run.failures_count == 0));
         for kind in Kind::ALL.into_iter().filter(|kind| wakes[*kind as usize]) {

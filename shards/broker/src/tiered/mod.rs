@@ -289,7 +289,8 @@ impl Tiered {
             turn.partitions.restorable.remove(&key);
             return self.consumer.remove(turn, key);
         }
-        let (now, member) = (turn.now.mono, self.members.get_mut(&key).expect("its task was queued"));
+        let now = turn.now.mono;
+        let member = self.members.get_mut(&key).expect("its task was queued");
         if let (Kind::Expiry, PartitionState::Restorable { query_from, .. }) = (kind, member.state) {
             if now < query_from {
                 return self.schedule(key, kind, query_from);
@@ -398,8 +399,8 @@ impl Tiered {
             }
             Step::Store(requests) => {
                 let run = self.run(key, kind);
-                (run.results, run.pending_count) =
-                    (vec![Err(StoreError::Abandoned); requests.len()], requests.len());
+                run.results = vec![Err(StoreError::Abandoned); requests.len()];
+                run.pending_count = requests.len();
                 for (index, request) in requests.into_iter().enumerate() {
                     let token = turn.node.token(Issuer::Tiered);
                     self.operations.insert(token, (key, kind, index));

@@ -34,7 +34,8 @@ impl Recovery {
             .filter(|it| cx.abandoned.iter().all(|abandoned| abandoned.id != it.id))
             .max_by_key(|it| remote.copy_number(it))?;
         let segment = found.stored(cx.topic, cx.key.topic, cx.key.partition);
-        let (offset, end) = (segment.last, segment.last.plus(1));
+        let offset = segment.last;
+        let end = segment.last.plus(1);
         let read = SegmentRead { segment: segment.clone(), offset, end, bytes_max: 0, following: Vec::new() };
         let kinds =
             [IndexKind::Offset, IndexKind::Time, IndexKind::ProducerSnapshot, IndexKind::LeaderEpochs];

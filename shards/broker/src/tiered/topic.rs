@@ -81,10 +81,12 @@ pub fn produce(
         let value = record.encode(turn.node.identity.id.0, turn.now.wall);
         builder.append(turn.now.wall, None, Some(&value), std::iter::empty::<Header<'_>>());
     }
-    let (batch, timeout_ms) = (builder.finish(), PRODUCE_TIMEOUT_MS);
+    let batch = builder.finish();
+    let timeout_ms = PRODUCE_TIMEOUT_MS;
     if led.leader == turn.node.identity.id {
         let info = BatchInfo::parse(&batch).ok_or(ErrorCode::CorruptMessage)?;
-        let (records, acks) = (BytesMut::from(&batch[..]), Acks::All { timeout_ms });
+        let records = BytesMut::from(&batch[..]);
+        let acks = Acks::All { timeout_ms };
         let request = PartitionRequest::Produce { records, info, acks, timeout_ms, transaction: None };
         return Ok(send_to_owner(turn.node, led.key, request));
     }

@@ -18,7 +18,8 @@ impl Blocked {
     /// `oldest` is the start of the connection's oldest request whose response is not sent.
     pub fn update(&mut self, now: Mono, is_blocked: bool, oldest: Mono) {
         if let Some(since) = self.since.take() {
-            (self.ns, self.until) = (self.ns + Span::new(since, now).ns(), now);
+            self.ns = self.ns + Span::new(since, now).ns();
+            self.until = now;
         }
         if is_blocked {
             self.since = Some(now);

@@ -91,7 +91,8 @@ impl Causes {
         request: &Finished,
         sending: Span,
     ) -> Cause {
-        let (trace, times) = (&request.trace, request.times(sending));
+        let trace = &request.trace;
+        let times = request.times(sending);
         let Some(head) = trace.head else { return Cause::Unknown };
         let owner = cores.owner_of(trace);
         let partition = trace.partition.filter(|_| trace.awaited.is_some_and(hides_followers));
@@ -114,7 +115,8 @@ impl Causes {
         }
         self.stalls.clear();
         collect(cores, core, trace, span, &mut self.stalls);
-        let (stalls, dirs) = (&self.stalls[..], &self.dirs[..]);
+        let stalls = &self.stalls[..];
+        let dirs = &self.dirs[..];
         let quorum = cores.stalls().quorum();
         let cause =
             Evidence { request, times, sending, was_blocked, core, owner, stalls, earlier, dirs, quorum }
@@ -137,7 +139,9 @@ impl PendingRequest {
     #[must_use]
     pub fn explain(self, cores: &impl Cores, ongoing: &[OngoingStall]) -> SlowRequest {
         let Self { described, mut so_far, sending, was_blocked, dependency } = self;
-        let (core, completed, trace) = (CoreId(described.shard), so_far.completed, &mut so_far.trace);
+        let core = CoreId(described.shard);
+        let completed = so_far.completed;
+        let trace = &mut so_far.trace;
         let own = ongoing.iter().filter(|(key, _)| key.is_none() || *key == trace.partition);
         let mut stalls: Vec<Stall> = own.map(|(_, stall)| stall.clone()).collect();
         match dependency {
@@ -155,8 +159,12 @@ impl PendingRequest {
             }
         }
         collect(cores, core, trace, Span::new(trace.arrived, sending.to), &mut stalls);
-        let (owner, stalls, dirs) = (cores.owner_of(trace), &stalls[..], &cores.dir_names()[..]);
-        let (request, times, earlier) = (&so_far, so_far.times(sending), None);
+        let owner = cores.owner_of(trace);
+        let stalls = &stalls[..];
+        let dirs = &cores.dir_names()[..];
+        let request = &so_far;
+        let times = so_far.times(sending);
+        let earlier = None;
         let quorum = cores.stalls().quorum();
         let evidence =
             Evidence { request, times, sending, was_blocked, core, owner, stalls, earlier, dirs, quorum };
@@ -207,7 +215,8 @@ impl Evidence<'_> {
 
         let coordinator = trace.awaited.and_then(coordinator);
         let is_deletion = trace.head.is_some_and(|head| head.key == ApiKey::DeleteRecords);
-        let (running, mut operations_ns) = (Span::new(trace.started, self.sending.to), 0);
+        let running = Span::new(trace.started, self.sending.to);
+        let mut operations_ns = 0;
         let writing_ns = if coordinator.is_some() || is_deletion { remote_ns } else { 0 };
         let loading_ns = if self.was_blocked { 0 } else { self.sending.ns() };
         let mut operations = Charges::default();
@@ -377,7 +386,8 @@ fn stops_core(stall: &Stall) -> bool {
 
 /// The part of `span` in which the core of these stalls could not serve another party. At most all of it.
 fn stopped_ns(stalls: &[Stall], span: Span) -> u64 {
-    let (mut sum_ns, mut longest_ns) = (0, 0);
+    let mut sum_ns = 0;
+    let mut longest_ns = 0;
     for stall in stalls.iter().filter(|stall| stops_core(stall)) {
         let ns = stall.span.within(span).ns();
         sum_ns += ns;
@@ -425,7 +435,8 @@ mod tests {
     }
 
     fn request(key: ApiKey, started_ms: i64, completed_ms: i64) -> Case {
-        let (head, started) = (Some(RequestHead { key, version: 1, correlation_id: 1 }), at(started_ms));
+        let head = Some(RequestHead { key, version: 1, correlation_id: 1 });
+        let started = at(started_ms);
         let trace = Trace { head, started, resumed: started, partition: Some(KEY), ..Trace::default() };
         let request = Finished {
             conn: ConnId(1),
@@ -604,7 +615,8 @@ mod tests {
             .waits(Awaited::Client, 5, 0)
             .is(unread);
         let mut throttled = request(ApiKey::Produce, 0, 1);
-        (throttled.request.throttle_ms, throttled.request.quota) = (900, Some(QuotaKind::Produce));
+        throttled.request.throttle_ms = 900;
+        throttled.request.quota = Some(QuotaKind::Produce);
         throttled.is("quota: producer_byte_rate");
     }
 
@@ -621,7 +633,8 @@ mod tests {
     fn time_that_a_follower_takes_to_read_its_response_is_no_delay() {
         let streamed = request(ApiKey::Fetch, 0, 900).waits(Awaited::Client, 150, 0);
         for mut fetch in [request(ApiKey::Fetch, 0, 150), streamed] {
-            (fetch.request.is_replica_fetch, fetch.sent) = (true, Some(at(2000)));
+            fetch.request.is_replica_fetch = true;
+            fetch.sent = Some(at(2000));
             assert_eq!(fetch.request.delay_ns(Span::new(fetch.request.completed, at(2000))), 150_000_000);
             fetch.beside(0, Disk(1, Read), 0, 150).is("disk: read in /b");
         }

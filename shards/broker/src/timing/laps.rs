@@ -36,7 +36,8 @@ pub struct Laps<C> {
 impl<C: FnMut() -> Mono> Laps<C> {
     #[inline]
     pub fn new(lap_from: Mono, clock: C) -> Self {
-        let (run, current) = ((ConnId(0), 0), (ROUTINE, 0));
+        let run = (ConnId(0), 0);
+        let current = (ROUTINE, 0);
         Self { clock, lap_from, small_count: 0, run, current, longest: current, total_ns: 0 }
     }
 
@@ -75,7 +76,8 @@ impl<C: FnMut() -> Mono> Laps<C> {
         let now = (self.clock)();
         let lap_ns = Span::new(std::mem::replace(&mut self.lap_from, now), now).ns();
         self.total_ns += lap_ns;
-        let ((last, last_ns), (_, longest_ns)) = (self.current, self.longest);
+        let (last, last_ns) = self.current;
+        let (_, longest_ns) = self.longest;
         let ns = lap_ns + if last == worker { last_ns } else { 0 };
         self.current = (worker, ns);
         if ns > longest_ns {
@@ -86,7 +88,8 @@ impl<C: FnMut() -> Mono> Laps<C> {
     /// Returns the span of the pass, and the worker with the longest series if laps cover most of the pass.
     #[inline]
     pub fn finish(mut self, began: Mono) -> (Span, Worker) {
-        let (pass, (busiest, _)) = (Span::new(began, (self.clock)()), self.longest);
+        let pass = Span::new(began, (self.clock)());
+        let (busiest, _) = self.longest;
         (pass, if self.total_ns * 2 > pass.ns() { busiest } else { ROUTINE })
     }
 }

@@ -117,7 +117,8 @@ impl StallRings {
 
     /// Only `core` itself may call this.
     pub fn record(&self, core: CoreId, kind: &StallKind, span: Span) {
-        let (ring, words) = (&self.0[usize::from(core.0)], encode(kind));
+        let ring = &self.0[usize::from(core.0)];
+        let words = encode(kind);
         let continued = ring.newest_first().take(MERGED_COUNT as usize).find_map(|entry| {
             let [known @ .., from, to, longest_ns] = entry.read()?;
             let is_continued = span.from.0 <= to.saturating_add(MERGED_GAP_NS) && known == words;
@@ -170,7 +171,8 @@ fn encode(kind: &StallKind) -> [u64; WORDS_COUNT] {
                 IpAddr::V4(ip) => ip.to_ipv6_mapped().to_bits(),
                 IpAddr::V6(ip) => ip.to_bits(),
             };
-            (words[1], words[2]) = ((bits >> 64) as u64, bits as u64);
+            words[1] = (bits >> 64) as u64;
+            words[2] = bits as u64;
             for (index, byte) in id.bytes().take(NAME_SIZE_MAX).enumerate() {
                 words[3 + index / 8] |= u64::from(byte) << (index % 8 * 8);
             }
@@ -180,14 +182,17 @@ fn encode(kind: &StallKind) -> [u64; WORDS_COUNT] {
         StallKind::Checkpoint(dir) => (7, *dir, 0),
         StallKind::Replication(key, follower) => {
             let bits = u128::from_be_bytes(key.topic.0);
-            (words[1], words[2]) = ((bits >> 64) as u64, bits as u64);
-            (words[3], words[4]) = (key.partition.0 as u64, follower.0 as u64);
+            words[1] = (bits >> 64) as u64;
+            words[2] = bits as u64;
+            words[3] = key.partition.0 as u64;
+            words[4] = follower.0 as u64;
             (8, 0, 0)
         }
         StallKind::Retransmission(follower) => (9, 0, follower.0 as u32 as usize),
         StallKind::Creation(topic, dir) => {
             let bits = u128::from_be_bytes(topic.0);
-            (words[1], words[2]) = ((bits >> 64) as u64, bits as u64);
+            words[1] = (bits >> 64) as u64;
+            words[2] = bits as u64;
             (10, *dir, 0)
         }
     };
@@ -196,7 +201,8 @@ fn encode(kind: &StallKind) -> [u64; WORDS_COUNT] {
 }
 
 fn decode(words: &[u64; WORDS_COUNT]) -> StallKind {
-    let (number, index) = ((words[0] >> 16) as u16, (words[0] >> 32) as usize);
+    let number = (words[0] >> 16) as u16;
+    let index = (words[0] >> 32) as usize;
     let bits = u128::from(words[1]) << 64 | u128::from(words[2]);
     match words[0] as u16 {
         0 => StallKind::Host,

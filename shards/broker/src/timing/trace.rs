@@ -175,7 +175,11 @@ impl Trace {
         if span.ns() == 0 {
             return;
         }
-        *if awaited == Awaited::Client { &mut self.client_ns } else { &mut self.remote_ns } += span.ns();
+        if awaited == Awaited::Client {
+            self.client_ns += span.ns();
+        } else {
+            self.remote_ns += span.ns();
+        }
         // A response that is streamed after a wait for the remote store keeps that wait.
         if awaited == Awaited::Client && self.awaited.is_some_and(|other| other != awaited) {
             return;

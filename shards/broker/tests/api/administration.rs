@@ -88,7 +88,8 @@ fn describe_log_dirs_treats_a_client_with_the_id_of_a_node_like_any_other() {
     let describe = |rig: &mut Rig, software: &'static str, topics: Vec<DescribableLogDirTopic<'static>>| {
         let conn = rig.connect(0, PLAIN);
         rig.set_client_id(conn, "node-1".into());
-        let (client_software_name, client_software_version) = (software.into(), "1".into());
+        let client_software_name = software.into();
+        let client_software_version = "1".into();
         let versions =
             ApiVersionsRequest { client_software_name, client_software_version, ..Default::default() };
         let sent = rig.send_over(conn, 3, &versions);

@@ -38,7 +38,8 @@ fn node() -> Node {
 #[test]
 fn requests_beyond_the_inter_broker_queue_limit_are_rejected_and_counted() {
     for (ports_count, expected) in [(1, (4, 0)), (4_099, (0, 3))] {
-        let (mut node, mut effects) = (node(), Effects::default());
+        let mut node = node();
+        let mut effects = Effects::default();
         for number in 0..4_100 {
             let peer = Peer::Voter(Arc::new(Address { host: "h".to_owned(), port: number % ports_count }));
             peers::send(&mut node, Issuer::Quorum, peer, &ApiVersionsRequest::default(), None, &mut effects)
@@ -55,7 +56,8 @@ fn requests_beyond_the_inter_broker_queue_limit_are_rejected_and_counted() {
 
 #[test]
 fn markers_beyond_the_limit_per_broker_are_rejected_and_counted() {
-    let (mut node, mut remote) = (node(), Remote::default());
+    let mut node = node();
+    let mut remote = Remote::default();
     let requester =
         Requester { kind: RequesterKind::Internal(node.token(Issuer::Coordinator)), row: 0, core: CoreId(0) };
     let marker = Marker {
@@ -126,7 +128,8 @@ fn rest_of_a_large_produce_is_checked_in_a_job_that_no_later_request_overtakes()
         let topic_data = vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }];
         ProduceRequest { transactional_id: None, acks: 1, timeout_ms: 1000, topic_data }
     };
-    let (large, later) = (request(&rig, 0..5, 750_000), request(&rig, 4..5, 100));
+    let large = request(&rig, 0..5, 750_000);
+    let later = request(&rig, 4..5, 100);
     let conn = rig.connect(0, ListenerId(0));
     rig.hold().jobs = true;
     let sent = [rig.send_over(conn, 9, &large), rig.send_over(conn, 9, &later)];

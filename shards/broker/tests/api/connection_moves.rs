@@ -247,7 +247,8 @@ fn shutdown_completes_with_connection_moves_pending_and_in_flight() {
 #[test]
 fn a_connection_moves_to_a_busy_shard_only_from_an_equally_busy_shard() {
     let (mut rig, conn) = node(&[]);
-    let (there, here) = (owner(&rig, 0), owner(&rig, 1));
+    let there = owner(&rig, 0);
+    let here = owner(&rig, 1);
     rig.deliver(there, Event::Load { busy_percent: 80 });
     produce_to(&mut rig, conn, [0; WINDOW]);
     assert_eq!(rig.core_of(conn), here);
@@ -259,7 +260,8 @@ fn a_connection_moves_to_a_busy_shard_only_from_an_equally_busy_shard() {
 #[test]
 fn no_connection_moves_to_a_shard_that_is_stalled_in_a_turn() {
     let (mut rig, conn) = node(&[]);
-    let (there, here) = (owner(&rig, 0), owner(&rig, 1));
+    let there = owner(&rig, 0);
+    let here = owner(&rig, 1);
     let other = rig.connect(here, PLAIN);
     let stall = |rig: &Rig, began| {
         let others = (0..SHARDS).filter(|core| *core != here);

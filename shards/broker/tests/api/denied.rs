@@ -279,7 +279,8 @@ pub fn run(exchange: Exchange<'_>) -> String {
                 include_fenced_brokers: false,
             };
             s.case_on(controller, may, 1, &request, |response: DescribeClusterResponse<'_>| {
-                let (code, count) = (response.error_code, response.brokers.len());
+                let code = response.error_code;
+                let count = response.brokers.len();
                 format!("{code} {count} {}", response.cluster_authorized_operations)
             });
         }

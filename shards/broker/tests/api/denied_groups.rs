@@ -219,7 +219,9 @@ fn administration(s: &mut Script<'_>) {
         };
         s.case(may, version, &request, |response: DescribeGroupsResponse<'_>| {
             all(&response.groups, |group| {
-                let (code, message, state) = (group.error_code, &group.error_message, &group.group_state);
+                let code = group.error_code;
+                let message = &group.error_message;
+                let state = &group.group_state;
                 format!("{}={code} {message:?} {state:?} {}", group.group_id, group.authorized_operations)
             })
         });
@@ -230,7 +232,9 @@ fn administration(s: &mut Script<'_>) {
     };
     s.case(may, 1, &request, |response: ConsumerGroupDescribeResponse<'_>| {
         all(&response.groups, |group| {
-            let (code, message, state) = (group.error_code, &group.error_message, &group.group_state);
+            let code = group.error_code;
+            let message = &group.error_message;
+            let state = &group.group_state;
             format!("{}={code} {message:?} {state:?} {}", group.group_id, group.authorized_operations)
         })
     });

@@ -63,7 +63,8 @@ fn a_slow_sync_is_logged_unless_the_host_has_paused() {
         set(&mut rig, &[("flush.messages", "1")]);
         rig.produce_sized("t", 0, 1);
         rig.hold().syncs = true;
-        let (sent, from) = (produce(&mut rig, 1, 1_000), rig.now().mono);
+        let sent = produce(&mut rig, 1, 1_000);
+        let from = rig.now().mono;
         rig.pass(300);
         let shards = (0..rig.running().shards()).filter_map(|core| rig.running().shard(core));
         for shard in shards.filter(|_| is_paused) {

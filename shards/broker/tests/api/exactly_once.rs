@@ -206,7 +206,8 @@ impl Script {
         let mut values = Vec::new();
         for batch in Batches::new(row.records.as_deref().unwrap_or_default()) {
             let batch = batch.expect("a whole batch");
-            let (id, base) = (batch.producer_id().0, batch.base_offset().0);
+            let id = batch.producer_id().0;
+            let base = batch.base_offset().0;
             let records =
                 batch.records().expect("it is not compressed").map(|record| record.expect("a record"));
             for record in records {

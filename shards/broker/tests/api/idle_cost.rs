@@ -67,7 +67,8 @@ fn a_heartbeat_costs_three_turns_at_most() {
             (rig.connect(number as u16 % 4, PLAIN), join)
         })
         .collect();
-    let (idle, mut turns_count) = (turns(&mut rig, MINUTE_MS), 0);
+    let idle = turns(&mut rig, MINUTE_MS);
+    let mut turns_count = 0;
     for round in 0..40 {
         let before = rig.running().turns;
         for (conn, beat) in &mut members {
@@ -75,7 +76,8 @@ fn a_heartbeat_costs_three_turns_at_most() {
             let response = rig.take_response(sent).expect("it is answered at once");
             assert_eq!(response.error_code, 0, "{response:?}");
             beat.member_epoch = response.member_epoch;
-            (beat.subscribed_topic_names, beat.topic_partitions) = (None, None);
+            beat.subscribed_topic_names = None;
+            beat.topic_partitions = None;
         }
         rig.pass(3_000);
         if round >= 20 {

@@ -126,7 +126,8 @@ impl Consumer {
 }
 
 fn produce_on_owner(rig: &mut Rig, partition: i32) {
-    let (producer, mut request) = (rig.connect(owner(rig, partition), PLAIN), quotas::record(100));
+    let producer = rig.connect(owner(rig, partition), PLAIN);
+    let mut request = quotas::record(100);
     request.topic_data[0].partition_data[0].index = partition;
     rig.send_over(producer, 9, &request);
 }
@@ -195,7 +196,8 @@ fn forgetting_and_adding_idle_partitions_sends_no_message() {
     let mut consumer = Consumer::start(&mut rig, 8, true);
     let before = rig.seen().messages_count;
     let forgotten = ForgottenTopic { topic: "t".into(), partitions: (0..7).collect(), ..Default::default() };
-    (consumer.request.forgotten_topics_data, consumer.request.max_wait_ms) = (vec![forgotten], 0);
+    consumer.request.forgotten_topics_data = vec![forgotten];
+    consumer.request.max_wait_ms = 0;
     consumer.poll(&mut rig);
     consumer.named.extend(0..7);
     consumer.seen.clear();
@@ -210,7 +212,8 @@ fn a_session_of_1000_partitions_takes_at_most_1_2_times_the_instructions_of_10()
     if let Ok(count) = std::env::var(VARIABLE) {
         let count = count.parse().expect("a number");
         let mut rig = node(32, count);
-        let (mut consumer, partition) = (Consumer::start(&mut rig, count, true), remote_partition(&rig));
+        let mut consumer = Consumer::start(&mut rig, count, true);
+        let partition = remote_partition(&rig);
         consumer.get_record(&mut rig, partition);
         start_counting();
         // Three fetches are too few to make the connection move to the partition's shard.
@@ -415,7 +418,8 @@ fn idle_partitions_count_in_the_fetch_requests_of_their_topic() {
 
 #[test]
 fn consumers_see_every_change_through_deletions_elections_and_connection_moves() {
-    let (mut rig, mut rng) = (node(4, 6), Rng::new(1));
+    let mut rig = node(4, 6);
+    let mut rng = Rng::new(1);
     let mut consumers = [true, true, false].map(|has_session| Consumer::start(&mut rig, 6, has_session));
     consumers[0].request.isolation_level = 1;
     let mut expected: BTreeMap<i32, (i64, i64)> = (0..6).map(|partition| (partition, (0, 0))).collect();
@@ -451,7 +455,8 @@ fn consumers_see_every_change_through_deletions_elections_and_connection_moves()
 /// Two partitions change in turn without becoming readable, each while the other's result is in flight.
 #[test]
 fn changes_behind_open_transactions_do_not_delay_a_fetch_that_has_records_or_has_expired() {
-    let (leader_epoch, end) = (LeaderEpoch(0), Offset(0));
+    let leader_epoch = LeaderEpoch(0);
+    let end = Offset(0);
     let partition = PartitionKey { topic: records::uuid(1), partition: PartitionIndex(0) };
     let state = EndState { leader_epoch, is_leader: true, log_start: end, lso: end, hw: end };
     let snapshot = Arc::new(IdleSnapshot::new(partition, state));
@@ -467,7 +472,9 @@ fn changes_behind_open_transactions_do_not_delay_a_fetch_that_has_records_or_has
     };
     for (now, len, completes) in [(Mono(0), 99, false), (Mono(0), 100, true), (Mono(1), 99, true)] {
         let mut fetch = FetchWait::new(RequestHead { key: ApiKey::Fetch, version: 12, correlation_id: 0 });
-        (fetch.deadline, fetch.min_bytes, fetch.missing) = (Mono(1), 100, 3);
+        fetch.deadline = Mono(1);
+        fetch.min_bytes = 100;
+        fetch.missing = 3;
         (0..3).for_each(|index| fetch.add_entry(0, index, position, Some(partition), Default::default()));
         let plan = Some(ReadRange {
             file: FileHandle::new("log".into()),

@@ -103,8 +103,9 @@ fn a_disk_that_hangs_delays_requests_without_a_timeout_only_once() {
 #[test]
 fn requests_with_a_timeout_outlast_the_others() {
     let mut rig = creating(1);
-    let (produced, deletion, offsets) =
-        (produce(&mut rig, 1, 30_000), delete_records(&mut rig), list_offsets(&mut rig, -1));
+    let produced = produce(&mut rig, 1, 30_000);
+    let deletion = delete_records(&mut rig);
+    let offsets = list_offsets(&mut rig, -1);
     rig.pass(4_400);
     assert_eq!([code(&mut rig, produced), deletion(&mut rig), offsets(&mut rig)], [None, None, Some(6)]);
     rig.pass(200);
@@ -128,8 +129,9 @@ fn waiting_requests_are_rejected_when_the_broker_loses_the_partition() {
         rig.hold().jobs = true;
         let topic = Record::Topic { name: "t".into(), id: uuid(1) };
         rig.apply(&[broker(2, false), topic, partition_in(0, 1, 0, &[1, 2], &[1, 2], 1)]);
-        let (produced, offsets, fetched) =
-            (produce(&mut rig, 1, 30_000), list_offsets(&mut rig, -1), fetch(&mut rig, -1));
+        let produced = produce(&mut rig, 1, 30_000);
+        let offsets = list_offsets(&mut rig, -1);
+        let fetched = fetch(&mut rig, -1);
         assert_eq!([offsets(&mut rig), fetched(&mut rig)], [None, None]);
         rig.apply(&[record]);
         assert_eq!([code(&mut rig, produced), offsets(&mut rig)], [Some(6), Some(6)]);
@@ -156,7 +158,8 @@ fn a_fetch_gets_the_records_of_other_partitions_at_once() {
 fn a_fetch_that_came_before_the_log_gets_its_first_record() {
     for shards in [1, 3] {
         let mut rig = creating(shards);
-        let (fetched, abandoned) = (rig.send(12, &waiting_fetch()), rig.send(12, &waiting_fetch()));
+        let fetched = rig.send(12, &waiting_fetch());
+        let abandoned = rig.send(12, &waiting_fetch());
         rig.hang_up(abandoned);
         produce(&mut rig, 1, 30_000);
         rig.run_jobs();
@@ -176,7 +179,8 @@ fn a_recreated_topic_is_served_as_soon_as_its_directory_name_is_free() {
         rig.topic("t", id, 1);
         let last = rig.running().held_jobs() - 1;
         rig.run_job(last);
-        let (produced, offsets) = (produce(&mut rig, 1, 30_000), list_offsets(&mut rig, -1));
+        let produced = produce(&mut rig, 1, 30_000);
+        let offsets = list_offsets(&mut rig, -1);
         rig.run_jobs();
         assert_eq!([code(&mut rig, produced), offsets(&mut rig)], [Some(0), Some(0)]);
     }
@@ -190,7 +194,8 @@ fn requests_wait_while_a_deleted_topic_keeps_the_name() {
     rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
     rig.topic("t", 2, 1);
     rig.pass(100);
-    let (produced, offsets) = (produce(&mut rig, 1, 30_000), list_offsets(&mut rig, -1));
+    let produced = produce(&mut rig, 1, 30_000);
+    let offsets = list_offsets(&mut rig, -1);
     rig.heal();
     rig.pass(1_500);
     assert_eq!([code(&mut rig, produced), offsets(&mut rig)], [Some(0), Some(0)]);

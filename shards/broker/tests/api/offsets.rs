@@ -84,7 +84,9 @@ fn list_offsets_finds_the_first_record_at_or_after_a_timestamp() {
 #[test]
 fn list_offsets_by_timestamp_ignores_the_records_below_the_log_start() {
     for seed in 0..30 {
-        let (mut rig, mut rng, mut times) = (Rig::shards(&[]), Rng::new(seed), Vec::new());
+        let mut rig = Rig::shards(&[]);
+        let mut rng = Rng::new(seed);
+        let mut times = Vec::new();
         rig.topic("t", 1, 1);
         let segment_bytes = ["300", "100000"][seed as usize % 2];
         rig.apply(&[config(Resource::topic("t"), "internal.segment.bytes", segment_bytes)]);

@@ -26,7 +26,8 @@ struct Broker {
 
 impl Broker {
     fn new(shards: u16, seed: u64) -> Self {
-        let (owners, placement) = (Owners::new(shards), Placement::new(OWN, shards));
+        let owners = Owners::new(shards);
+        let placement = Placement::new(OWN, shards);
         Self { image: Image::empty(), owners, placement, shards, rng: Rng::new(seed) }
     }
 

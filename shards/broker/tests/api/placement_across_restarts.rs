@@ -35,7 +35,8 @@ impl Cluster {
     fn new(brokers_count: i32, shards: u16, (sizes, count): Topics) -> Self {
         let brokers =
             (0..brokers_count).map(|id| (Owners::new(shards), Placement::new(BrokerId(id), shards)));
-        let (image, rng) = (Image::empty(), Rng::new(shards.into()));
+        let image = Image::empty();
+        let rng = Rng::new(shards.into());
         let mut cluster = Self { image, brokers: brokers.collect(), topics: Vec::new(), shards, rng };
         sizes.iter().cycle().take(count).for_each(|size| _ = cluster.create(*size));
         cluster
@@ -84,8 +85,8 @@ impl Cluster {
     }
 
     fn restart(&mut self, id: usize) {
-        let (owners, mut placement) =
-            (Owners::new(self.shards), Placement::new(BrokerId(id as i32), self.shards));
+        let owners = Owners::new(self.shards);
+        let mut placement = Placement::new(BrokerId(id as i32), self.shards);
         placement.place(&owners, &Delta::between(&Image::empty(), &self.image));
         self.brokers[id] = (owners, placement);
     }
@@ -193,7 +194,8 @@ fn check(topics: Topics, floors: [(i32, u16, [usize; 4]); 4]) {
         };
         assert_even(&cluster);
         let fresh = cluster.aligned_percent(None);
-        let (rolling, rolled) = (cluster.roll(None, |_| {}), cluster.aligned_percent(None));
+        let rolling = cluster.roll(None, |_| {});
+        let rolled = cluster.aligned_percent(None);
         assert_even(&cluster);
         let churned = cluster.roll(None, |cluster| {
             cluster.replace_topics(2);

@@ -60,7 +60,8 @@ fn a_power_loss_truncates_at_the_torn_batch_and_its_retry_is_appended() {
 
 #[test]
 fn a_power_loss_truncates_only_above_a_known_recovery_point() {
-    let (torn, kept) = ("0: 0", "0: 4 6");
+    let torn = "0: 0";
+    let kept = "0: 4 6";
     for (checkpoint, from, batches) in [
         (Some("0\n1\nt 0 2\n"), 0, torn),
         (Some("0\n1\nother 0 8\n"), 0, torn),

@@ -37,7 +37,8 @@ fn outcome_of(rig: &mut Rig, sent: Started) -> Option<(i16, i64, i16)> {
 #[test]
 fn init_producer_id_prefetches_the_next_producer_id_block() {
     let mut rig = Rig::shards(&[]);
-    let (first, second) = (start(&mut rig), start(&mut rig));
+    let first = start(&mut rig);
+    let second = start(&mut rig);
     assert_eq!(outcome_of(&mut rig, first), None, "it waits for a block");
     block(&mut rig, 5000);
     assert_eq!(outcome_of(&mut rig, first), Some((0, 5000, 0)));

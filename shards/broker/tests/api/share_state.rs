@@ -102,7 +102,8 @@ fn delete(rig: &mut Rig, partition: i32) -> i16 {
 
 /// The log: `S` a snapshot and `U` an update, each with its snapshot epoch, and `T` a tombstone.
 fn log(rig: &Rig) -> String {
-    let (bytes, mut records) = (rig.read(SEGMENT).unwrap_or_default(), Vec::new());
+    let bytes = rig.read(SEGMENT).unwrap_or_default();
+    let mut records = Vec::new();
     for batch in Batches::new(&bytes) {
         for record in batch.expect("a batch").records().expect("it is not compressed") {
             let record = record.expect("a record");
@@ -304,7 +305,8 @@ fn the_persister_batches_by_group_and_follows_the_coordinator() {
 
 #[test]
 fn the_persister_splits_requests_with_a_long_group_id_to_fit_the_brokers_limit() {
-    let (mut rig, group) = (rig(&[]), "g".repeat(i16::MAX as usize));
+    let mut rig = rig(&[]);
+    let group = "g".repeat(i16::MAX as usize);
     for (count, is_closed) in [(127, false), (128, true)] {
         let partitions = (0..count).map(|partition| delete::PartitionData { partition }).collect();
         let topics = vec![delete::DeleteStateData { topic_id: uuid(TOPIC), partitions }];

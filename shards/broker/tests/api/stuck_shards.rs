@@ -19,7 +19,8 @@ const NOT_LEADER: i16 = ErrorCode::NotLeaderOrFollower as i16;
 
 /// Notifies the connection's shard about the owner of partition 0.
 fn set_stuck(rig: &mut Rig, is_stuck: bool) {
-    let (from, shard) = (CoreId(rig.running().shards()), CoreId(owner(rig, 0)));
+    let from = CoreId(rig.running().shards());
+    let shard = CoreId(owner(rig, 0));
     rig.deliver(owner(rig, 1), Event::Mesh { from, message: Mesh::ShardStuck { shard, is_stuck } });
 }
 
@@ -96,7 +97,8 @@ fn pending_produce_for_a_stuck_shard_waits_while_its_partition_has_no_leader() {
 #[test]
 fn late_acknowledgement_does_not_replace_the_error_of_a_partition_that_has_moved() {
     let (mut rig, conn) = node(&[]);
-    let (stuck, slow) = (owner(&rig, 0), owner(&rig, 2));
+    let stuck = owner(&rig, 0);
+    let slow = owner(&rig, 2);
     let mut request = record(10);
     let batches = &mut request.topic_data[0].partition_data;
     batches.push(batches[0].clone());
@@ -168,7 +170,8 @@ fn pending_group_request_for_a_stuck_shard_fails_only_if_its_coordinator_moves()
         let (mut rig, _) = node(&[("group.initial.rebalance.delay.ms", "1000")]);
         rig.topic("__consumer_offsets", 2, 1);
         let key = PartitionKey { topic: uuid(2), partition: PartitionIndex(0) };
-        let (coordinator, shards) = (rig.running().identity.owner(key).0, rig.running().shards());
+        let coordinator = rig.running().identity.owner(key).0;
+        let shards = rig.running().shards();
         let conn = rig.connect((coordinator + 1) % shards, PLAIN);
         let join = JoinGroupRequest {
             group_id: "g".into(),

@@ -77,8 +77,10 @@ fn tail_stays_within_its_bound_with_10_000_busy_partitions_and_is_freed_when_the
     let mut rig = with_default_bound(COUNT);
     // Together the records are twice the bound.
     for first in (0..COUNT).step_by(STEP as usize) {
-        let (mut produce, mut fetch) = (record(1_700), fetch_from(0, ALL));
-        let (data, wanted) = (&mut produce.topic_data[0].partition_data, &mut fetch.topics[0].partitions);
+        let mut produce = record(1_700);
+        let mut fetch = fetch_from(0, ALL);
+        let data = &mut produce.topic_data[0].partition_data;
+        let wanted = &mut fetch.topics[0].partitions;
         *data =
             (first..first + STEP).map(|index| PartitionProduceData { index, ..data[0].clone() }).collect();
         *wanted = (first..first + STEP).map(|partition| FetchPartition { partition, ..wanted[0] }).collect();

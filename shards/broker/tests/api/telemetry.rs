@@ -140,7 +140,8 @@ fn push(rig: &mut Rig, conn: ConnRef, id: i32, codec: Codec, data: &[u8]) -> i16
 fn client_metrics_are_exported_while_the_client_is_connected() {
     let (mut rig, conn, id) = eager(64 << 20);
     let codecs = [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
-    let (first, second): (&[_], &[_]) = (&[("node", "1")], &[("node", "2")]);
+    let first: &[_] = &[("node", "1")];
+    let second: &[_] = &[("node", "2")];
     for (codec, times) in codecs.into_iter().zip(1..) {
         let data = measured(&[
             sum("org.sum", &[(first, 1.0)]),

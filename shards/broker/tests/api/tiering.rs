@@ -116,7 +116,8 @@ fn log_start(rig: &mut Rig) -> i64 {
 
 /// For each segment in `__remote_log_metadata`: its base offset, and the states that it went through.
 fn histories(rig: &mut Rig) -> Vec<String> {
-    let (mut segments, mut next) = (Vec::new(), 0);
+    let mut segments = Vec::new();
+    let mut next = 0;
     loop {
         let mut request = fetch_from(next, 1 << 20);
         request.topics[0].topic = METADATA_TOPIC.into();

@@ -272,7 +272,8 @@ fn rejects(rig: &mut Rig, key: &str, value: &str, codec: Codec) {
 
 fn rejects_time(rig: &mut Rig, key: &str, from_now: i64) {
     const INVALID_TIMESTAMP: i16 = 32;
-    let (now, other) = (rig.now().wall, Timestamp(rig.now().wall.0 + from_now));
+    let now = rig.now().wall;
+    let other = Timestamp(rig.now().wall.0 + from_now);
     assert_eq!(send(rig, b"x", other, Codec::None).0, 0);
     set(rig, key, "60000");
     assert_eq!(send(rig, b"x", other, Codec::None).0, INVALID_TIMESTAMP);

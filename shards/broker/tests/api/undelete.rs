@@ -73,7 +73,8 @@ fn undelete_restores_the_topic_id_configs_records_and_log_start_offset() {
 #[test]
 fn undelete_restores_the_cleaner_checkpoint() {
     let (mut rig, id) = filled(vec![0]);
-    let (file, text) = ("cleaner-offset-checkpoint", "0\n1\nt 0 3\n");
+    let file = "cleaner-offset-checkpoint";
+    let text = "0\n1\nt 0 3\n";
     rig.stop();
     rig.write(file, text.as_bytes());
     rig.restart();

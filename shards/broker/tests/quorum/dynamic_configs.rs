@@ -16,7 +16,8 @@ fn stored(values: &[Option<&str>]) -> Rig {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
     for value in values {
-        let (resource, mut bytes) = (Resource::broker(BrokerId(1)), Vec::new());
+        let resource = Resource::broker(BrokerId(1));
+        let mut bytes = Vec::new();
         let record = Record::Config { resource, key: KEY.to_owned(), value: value.map(str::to_owned) };
         record.encode(MetadataVersion::LATEST, &mut bytes).expect("it can be written");
         let batch = raft::control::data_batch(log_end(&rig), epoch(&rig), Timestamp(0), &[bytes.into()]);

@@ -15,7 +15,8 @@ fn a_cancelled_reassignment_is_an_unclean_election_if_only_added_replicas_were_i
         let mut moving = partition(1, 0, &[2, 3, 1], isr, 2);
         if let Record::Partition { partition, .. } = &mut moving {
             let partition = Arc::make_mut(partition);
-            (partition.adding, partition.removing) = (vec![BrokerId(2), BrokerId(3)], vec![BrokerId(1)]);
+            partition.adding = vec![BrokerId(2), BrokerId(3)];
+            partition.removing = vec![BrokerId(1)];
         }
         let mut replay = Replay::default();
         for record in [Record::Topic { name: "t".into(), id: uuid(1) }, moving] {

@@ -174,7 +174,9 @@ fn an_observer_reads_the_whole_log_in_pieces_of_any_size() {
     rig.pass(5_000);
     let whole = rig.read(LOG).expect("the log");
     for bytes_max in [1, 100, 1_000, i32::MAX] {
-        let (mut at, mut epoch, mut seen) = (0, 0, Vec::new());
+        let mut at = 0;
+        let mut epoch = 0;
+        let mut seen = Vec::new();
         loop {
             let (error, high_watermark, _, records) = fetched(&mut rig, &fetch(at, epoch, 0, bytes_max));
             assert_eq!(error, 0);
@@ -184,7 +186,8 @@ fn an_observer_reads_the_whole_log_in_pieces_of_any_size() {
             }
             for batch in Batches::new(&records) {
                 let batch = batch.expect("only whole batches are sent");
-                (at, epoch) = (batch.next_offset().0, batch.leader_epoch().0);
+                at = batch.next_offset().0;
+                epoch = batch.leader_epoch().0;
             }
             seen.extend_from_slice(&records);
         }

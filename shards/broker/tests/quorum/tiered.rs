@@ -38,7 +38,8 @@ fn snapshot(end: i64, records: &[Record]) -> (String, Vec<u8>) {
 }
 
 fn found(files: &[(String, Vec<u8>)]) -> String {
-    let (disk, dir) = (SimDisk::new(1), Path::new("/m"));
+    let disk = SimDisk::new(1);
+    let dir = Path::new("/m");
     disk.create_dir(dir).expect("there is room");
     for (name, bytes) in files {
         let file = disk.open(&dir.join(name), OpenMode::Create).expect("there is room");
@@ -80,7 +81,8 @@ fn tiered_topics_are_found_from_the_metadata_snapshot_and_later_log_segments() {
 fn an_offline_replay_stops_at_a_corrupt_base_offset_unless_a_snapshot_covers_it() {
     let topic = |id: u8| [Record::Topic { name: format!("t{id}").into(), id: Uuid([id; 16]) }];
     let replay = |bases: [i64; 3]| {
-        let (disk, dir) = (SimDisk::new(1), Path::new("/m"));
+        let disk = SimDisk::new(1);
+        let dir = Path::new("/m");
         disk.create_dir(dir).expect("the disk has space");
         let log = (1..).zip(bases).flat_map(|(id, base)| segment(base, &topic(id)).1).collect();
         for (name, bytes) in [snapshot(6, &topic(1)), (format!("{:020}.log", 5), log)] {
@@ -103,7 +105,8 @@ fn an_offline_read_keeps_no_batch_that_the_snapshot_covers_and_skips_corruption_
         |ids: std::ops::Range<u8>| ids.flat_map(|id| segment(id.into(), &topic(id)).1).collect::<Vec<_>>();
     let (name, covering) = snapshot(20, &topic(1));
     for corrupt_at in [None, Some(batches(10..12).len() + 30), Some(batches(10..20).len() - 1)] {
-        let (disk, dir) = (SimDisk::new(1), Path::new("/m"));
+        let disk = SimDisk::new(1);
+        let dir = Path::new("/m");
         disk.create_dir(dir).expect("the disk has space");
         let mut second = batches(10..22);
         corrupt_at.into_iter().for_each(|at| second[at] ^= 1);

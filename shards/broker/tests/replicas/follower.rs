@@ -41,7 +41,8 @@ fn acks_all_waits_for_the_followers_write_and_configured_sync() {
     for is_sync in [false, true] {
         let mut pair = Pair::new(&[("log.flush.interval.messages", "1")]);
         assert!(is_replicated(&mut pair, 0, 0));
-        (pair.two.hold().syncs, pair.two.hold().appends) = (is_sync, !is_sync);
+        pair.two.hold().syncs = is_sync;
+        pair.two.hold().appends = !is_sync;
         assert!(!is_replicated(&mut pair, 0, 1_000));
         pair.two.release();
         assert!(is_replicated(&mut pair, 0, 0));
@@ -251,7 +252,8 @@ fn replication_traffic_is_counted_apart_from_client_traffic() {
         let Some(Report::Topics { rows, .. }) = rig.running().look(0, &ReportRequest::Topics(1)) else {
             panic!("no report")
         };
-        let (of, topic) = (core.replication, rows[0].1);
+        let of = core.replication;
+        let topic = rows[0].1;
         [
             of.bytes_in,
             of.bytes_out,

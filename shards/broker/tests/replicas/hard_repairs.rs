@@ -207,7 +207,8 @@ fn the_replacement_of_a_log_continues_after_a_throttled_response() {
         let mut entries = response.responses.iter().flat_map(|topic| &topic.partitions);
         let has_records = entries.any(|it| it.records.as_ref().is_some_and(|records| !records.is_empty()));
         if has_records && IS_THROTTLED.replace(!IS_THROTTLED.get()) {
-            (response.throttle_time_ms, response.responses) = (100, Vec::new());
+            response.throttle_time_ms = 100;
+            response.responses = Vec::new();
         }
     }
     let mut pair = to_be_replaced();
@@ -409,7 +410,9 @@ fn any_corruption_of_one_segment_is_repaired() {
         let mut pair = with_corrupt(&[("corelog.scrub.interval.ms", "1000")], &[]);
         let intact = log(&pair.two);
         for _ in 0..=rng.below(4) {
-            let (from, len, value) = (rng.below(980), 1 + rng.below(100), rng.below(2) * rng.below(256));
+            let from = rng.below(980);
+            let len = 1 + rng.below(100);
+            let value = rng.below(2) * rng.below(256);
             // No CRC covers the base offset and the leader epoch, so one byte that it covers changes too.
             let span = from as usize..980.min(from + len) as usize;
             pair.one.disk().rot(&pair.one.path(&segment(0)), |bytes| {

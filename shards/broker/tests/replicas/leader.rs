@@ -32,7 +32,8 @@ fn reach(rig: &mut Rig, follower: i32, offset: i64) -> i64 {
 }
 
 fn respond(rig: &mut Rig, pending: PendingRequest, error: ErrorCode, isr: &[i32], partition_epoch: i32) {
-    let (error_code, isr) = (error.code(), isr.to_vec());
+    let error_code = error.code();
+    let isr = isr.to_vec();
     let partitions = vec![ResponsePartitionData {
         error_code,
         leader_id: 1,
@@ -82,7 +83,8 @@ fn a_rejected_or_diverging_fetch_acknowledges_nothing() {
         let mut request =
             FetchRequest { replica_state: ReplicaState { replica_id, replica_epoch }, ..fetch(offset) };
         let wanted = &mut request.topics[0].partitions[0];
-        (wanted.current_leader_epoch, wanted.last_fetched_epoch) = (leader_epoch, last_epoch);
+        wanted.current_leader_epoch = leader_epoch;
+        wanted.last_fetched_epoch = last_epoch;
         assert_eq!((row(&mut rig, &request).error_code, reach(&mut rig, 2, 1)), (error.code(), 0));
     }
 }
@@ -339,11 +341,13 @@ fn list_offsets_returns_offset_not_available_until_the_high_watermark_reaches_th
 #[test]
 fn pending_requests_get_the_new_leader_after_a_leader_change() {
     let mut rig = leader();
-    let (sent, deletion) = (produce(&mut rig, 0), delete_records(&mut rig, 0));
+    let sent = produce(&mut rig, 0);
+    let deletion = delete_records(&mut rig, 0);
     rig.apply(&[partition_in(6, 1, 0, &[1, 2, 3], &[1, 2, 3], 2)]);
     assert_eq!(deleted(&mut rig, deletion), Some((6, -1)));
     let response = rig.take_response(sent).expect("it is answered");
-    let (entry, at) = (&response.responses[0].partition_responses[0], &response.node_endpoints[0]);
+    let entry = &response.responses[0].partition_responses[0];
+    let at = &response.node_endpoints[0];
     assert_eq!(
         (entry.error_code, entry.current_leader.leader_id, entry.current_leader.leader_epoch),
         (6, 2, 6)
@@ -382,7 +386,8 @@ fn a_consumer_is_sent_to_a_replica_in_its_rack_that_is_in_sync() {
     let preferred = |rig: &mut Rig, rack: &'static str| {
         row(rig, &FetchRequest { rack_id: rack.into(), ..fetch(0) }).preferred_read_replica
     };
-    let (mut rig, mut plain) = (broker_of(1, Shape::with(&[selector]), &[1, 2], 1), leader());
+    let mut rig = broker_of(1, Shape::with(&[selector]), &[1, 2], 1);
+    let mut plain = leader();
     assert_eq!(preferred(&mut rig, "r2"), -1, "it is not known what it has");
     reach(&mut rig, 2, 0);
     reach(&mut plain, 2, 0);

@@ -172,7 +172,8 @@ fn a_batch_whose_base_offset_or_epoch_is_corrupt_on_the_other_replica_is_not_tak
 fn a_denial_shows_nothing() {
     fn deny(response: &mut FetchResponse<'static>) {
         for entry in response.responses.iter_mut().flat_map(|it| &mut it.partitions) {
-            (entry.error_code, entry.records) = (29, None);
+            entry.error_code = 29;
+            entry.records = None;
         }
     }
     let mut pair = with_hole(Pair::new(&[SCRUB]));

@@ -470,7 +470,8 @@ fn moving(change: fn(&mut Partition)) -> Rig {
     let mut rig = broker_of(1, Shape::with(&[]), &[1], 1);
     write(&mut rig, "a b");
     let reassigned = state(5, &[1], 1, |it| {
-        (it.adding, it.removing) = (ids(&[2]), ids(&[1]));
+        it.adding = ids(&[2]);
+        it.removing = ids(&[1]);
         change(it);
     });
     rig.apply(&[set("min.insync.replicas", "2"), reassigned]);

@@ -195,7 +195,8 @@ impl Pair {
     }
 
     pub fn of([one, two]: [Shape; 2], partitions: i32) -> Self {
-        let (one, two) = (broker_of(1, one, &[1, 2], partitions), broker_of(2, two, &[1, 2], partitions));
+        let one = broker_of(1, one, &[1, 2], partitions);
+        let two = broker_of(2, two, &[1, 2], partitions);
         Self { one, two, tamper: |_| {}, delays: |_| false, named: Vec::new(), in_flight: Default::default() }
     }
 

@@ -18,7 +18,8 @@ fn elect(pair: &mut Pair, leader: i32, epoch: i32) {
 #[track_caller]
 fn assert_served(rig: &mut Rig, offset: usize, expected: &[u8]) {
     for shard in 0..SHARDS {
-        let (conn, before) = (rig.connect(shard, PLAIN), rig.seen().tail_ranges_count);
+        let conn = rig.connect(shard, PLAIN);
+        let before = rig.seen().tail_ranges_count;
         let sent = rig.send_over(conn, 18, &fetch(offset as i64));
         let response = rig.take_response(sent).expect("there are records");
         assert_eq!(response.responses[0].partitions[0].records.as_deref(), Some(expected));
@@ -35,7 +36,8 @@ fn a_replaced_leader_never_serves_its_truncated_records_from_the_tail() {
         let mut pair = Pair::of([shape(), shape()], 1);
         write(&mut pair.one, common);
         pair.pass(10);
-        let (offset, size) = (common.len(), log(&pair.one).len());
+        let offset = common.len();
+        let size = log(&pair.one).len();
         let before = pair.one.seen().tail_ranges_count;
         write(&mut pair.one, "x y");
         assert_eq!(pair.one.seen().tail_ranges_count, before + 1, "a lost response has the first");

@@ -120,8 +120,8 @@ fn follower_is_not_blamed_for_a_stall_of_any_shard_that_ended_a_round_trip_befor
         rig.pass(100);
         let from = rig.now().mono;
         rig.pass(3000);
-        let (shard, path) =
-            (rig.running().shard(core).expect("it runs"), &rig.running().identity.dirs[0].path);
+        let shard = rig.running().shard(core).expect("it runs");
+        let path = &rig.running().identity.dirs[0].path;
         shard.on_delay(Span::new(from, rig.now().mono), Delay::Blocked(path));
         rig.pass(20);
         [2, 3].into_iter().for_each(|follower| reach(&mut rig, follower, index, Offset(1)));
@@ -258,7 +258,8 @@ fn small_requests_of_many_clients_are_not_blamed_on_the_next_client_or_timer() {
         frame: key.code().to_be_bytes().as_slice().into(),
     };
     let busiest = |mut events: Vec<Event>| {
-        let (clock, now) = (Cell::new(Mono(0)), Now { mono: Mono(0), wall: Timestamp(0) });
+        let clock = Cell::new(Mono(0));
+        let now = Now { mono: Mono(0), wall: Timestamp(0) };
         turn::run_pass(&mut Plodding(&clock), now, &mut events, &mut Effects::default(), || clock.get()).1
     };
     let many = || (1..=100).map(|conn| frame(conn, ApiKey::Produce));
@@ -344,7 +345,8 @@ fn request_logger_logs_no_record_and_only_while_its_own_level_is_debug() {
     for (logger, level, count) in
         [("root", "DEBUG", 0), ("kafka.request.logger", "DEBUG", 1), ("kafka.request.logger", "WARN", 1)]
     {
-        let (logger, level) = (loggers::number(logger).expect("it exists"), loggers::level(level));
+        let logger = loggers::number(logger).expect("it exists");
+        let level = loggers::level(level);
         for core in 0..rig.running().shards() {
             let message = broker::messages::mesh::Mesh::SetLogLevel { logger, level };
             rig.deliver(core, Event::Mesh { from: CoreId(core), message });

@@ -123,7 +123,8 @@ impl Far {
     /// Produces to these partitions, one every 3 ms. Returns the longest wait for an acknowledgement.
     #[track_caller]
     fn commit_ms(&mut self, partitions: &[i32]) -> u64 {
-        let (mut waiting, mut longest): (Vec<(u64, Produced)>, _) = (Vec::new(), 0);
+        let mut waiting: Vec<(u64, Produced)> = Vec::new();
+        let mut longest = 0;
         for step in 0..3 * partitions.len() + 3_000 {
             match partitions.get(step / 3) {
                 Some(index) if step % 3 == 0 => {
@@ -238,7 +239,8 @@ fn records_that_are_sent_but_not_written_or_synced_are_not_committed() {
             far.apply(&[set("flush.messages", "1")]);
             far.commit_ms(&[0]);
         }
-        (far.follower.hold().appends, far.follower.hold().syncs) = (!is_synced, is_synced);
+        far.follower.hold().appends = !is_synced;
+        far.follower.hold().syncs = is_synced;
         let sent = [(); 3].map(|()| {
             far.pass(2);
             produce(&mut far.leader, 0)
@@ -267,7 +269,9 @@ fn a_slow_disk_delays_no_other_partition_of_the_link() {
     far.leader.release();
     let produce_to_u =
         |far: &mut Far| send_to(&mut far.leader, ("u", 0), -1, BatchBuilder::new(Offset(0)), &["v"]);
-    let (mut sent, mut since, mut longest) = (produce_to_u(&mut far), far.now_ms, 0);
+    let mut sent = produce_to_u(&mut far);
+    let mut since = far.now_ms;
+    let mut longest = 0;
     for ms in 1..=10 * SYNC_MS {
         far.pass(1);
         if ms % SYNC_MS == 0 {
@@ -275,7 +279,8 @@ fn a_slow_disk_delays_no_other_partition_of_the_link() {
         }
         longest = longest.max(far.now_ms - since);
         if code(&mut far.leader, sent).is_some() {
-            (sent, since) = (produce_to_u(&mut far), far.now_ms);
+            sent = produce_to_u(&mut far);
+            since = far.now_ms;
         }
     }
     assert!(longest <= 50 + 3 * ROUND_TRIP_MS, "{longest} ms");
@@ -509,7 +514,8 @@ fn partitions_whose_weights_change_move_together_and_seldom_close_the_window() {
     far.commit_ms(&[0; 10]);
     let heavy_count =
         |far: &Far| far.follower.running().shard(0).expect("it has one").heavy_partitions_count();
-    let (mut slow_count, mut heavy_counts) = (0, Vec::new());
+    let mut slow_count = 0;
+    let mut heavy_counts = Vec::new();
     for step in 0..120 {
         let began_ms = far.now_ms;
         for _ in 0..3 {

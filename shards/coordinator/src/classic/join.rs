@@ -166,7 +166,8 @@ impl Group {
         self.update(member_id, updated, step);
         match self.state {
             State::Stable if self.protocol == self.choose_protocol() => {
-                let (old_id, new_id) = (old_id.to_owned(), member_id.to_owned());
+                let old_id = old_id.to_owned();
+                let new_id = member_id.to_owned();
                 let replaced = Replaced { old_id, new_id, generation: self.generation, old };
                 step.records.push((self.record(step.name), Some(Box::new(replaced))));
                 let Some((request_id, version)) = self.end_wait_for_join(member_id) else { return };

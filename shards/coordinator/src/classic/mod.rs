@@ -411,7 +411,11 @@ pub fn new_member_id(rng: &mut Rng, client_id: &str, instance_id: Option<&str>) 
     raw[8] = (raw[8] & 0x3f) | 0x80;
     let raw = u128::from_be_bytes(raw);
     let part = |shift: u32, digits: u32| (raw >> shift) & ((1 << (digits * 4)) - 1);
-    let (a, b, c, d, e) = (part(96, 8), part(80, 4), part(64, 4), part(48, 4), part(0, 12));
+    let a = part(96, 8);
+    let b = part(80, 4);
+    let c = part(64, 4);
+    let d = part(48, 4);
+    let e = part(0, 12);
     let name = instance_id.unwrap_or(client_id);
     let name = &name[..name.floor_char_boundary(NAME_SIZE_MAX)];
     format!("{name}-{a:08x}-{b:04x}-{c:04x}-{d:04x}-{e:012x}")

@@ -290,7 +290,8 @@ impl Group {
         request: &LeaveGroupRequest<'static>,
         step: &mut Step<'_>,
     ) -> Vec<MemberResponse<'static>> {
-        let (mut outputs, mut first) = (Vec::new(), None);
+        let mut outputs = Vec::new();
+        let mut first = None;
         for member in &request.members {
             let instance_id = member.group_instance_id.as_deref();
             let found = if member.member_id.is_empty() {

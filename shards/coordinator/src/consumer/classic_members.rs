@@ -327,7 +327,8 @@ pub fn leave(
     let name = &*request.group_id;
     let group = membership::group(groups, name);
     let mut gone = BTreeSet::new();
-    let (mut responses, mut causes) = (Vec::new(), Vec::new());
+    let mut responses = Vec::new();
+    let mut causes = Vec::new();
     for member in request.members {
         let found = match member.group_instance_id.as_deref() {
             Some(instance) if !member.member_id.is_empty() => group

@@ -78,7 +78,8 @@ pub(crate) fn proceed(
     waiting: Waiting,
     out: &mut Vec<Output>,
 ) {
-    let (request_id, id) = (waiting.request_id, &waiting.member_id);
+    let request_id = waiting.request_id;
+    let id = &waiting.member_id;
     let group = membership::maybe_group(groups, name)
         .filter(|group| group.member(id).is_some_and(|info| info.classic_member_metadata.is_none()));
     let result = match group.map(|group| group.current(id)) {
@@ -107,7 +108,8 @@ fn check(settings: &Settings, version: i16, request: &Request) -> Result<(), Rej
     let epoch = request.member_epoch;
     let is_first = epoch == JOIN;
     let id = (version >= 1 || epoch > 0 || epoch == LEAVE).then_some(&*request.member_id);
-    let (instance, rack) = (request.instance_id.as_deref(), request.rack_id.as_deref());
+    let instance = request.instance_id.as_deref();
+    let rack = request.rack_id.as_deref();
     let wrong = if let Some(wrong) = modern::blank_id(id, &request.group_id, instance, rack) {
         wrong
     } else if is_first && request.rebalance_timeout_ms == -1 {

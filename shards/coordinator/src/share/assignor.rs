@@ -47,14 +47,16 @@ pub fn assign(spec: &Spec) -> Vec<Partitions> {
 fn spread(spec: &Spec, members: &[usize], partitions: &BTreeSet<(Uuid, i32)>) -> Vec<(usize, (Uuid, i32))> {
     let readers_count = members.len().div_ceil(partitions.len());
     let slots_count = readers_count * partitions.len();
-    let (quota, mut larger_count) = (slots_count / members.len(), slots_count % members.len());
+    let quota = slots_count / members.len();
+    let mut larger_count = slots_count % members.len();
     let mut readers: BTreeMap<(Uuid, i32), BTreeSet<usize>> =
         partitions.iter().map(|partition| (*partition, BTreeSet::new())).collect();
     let topics: BTreeSet<Uuid> = partitions.iter().map(|(topic, _)| *topic).collect();
 
     let mut by_load = BTreeSet::new();
     for &member in members {
-        let (target, mut load) = (&spec.members[member].target, 0);
+        let target = &spec.members[member].target;
+        let mut load = 0;
         let kept = topics.iter().filter_map(|topic| target.get_key_value(topic));
         for partition in kept.flat_map(|(topic, all)| all.iter().map(|index| (*topic, *index))) {
             let has_room = load < quota || load == quota && larger_count > 0;

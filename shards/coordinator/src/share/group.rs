@@ -215,7 +215,8 @@ impl Recorded for Group {
                 current_record(&key.group_id, &key.member_id, before.as_deref())
             }
             Record::ShareGroupStatePartitionMetadata(key, value) => {
-                (self.is_target_checked, self.initialized_at) = (false, None);
+                self.is_target_checked = false;
+                self.initialized_at = None;
                 let before = std::mem::replace(&mut self.partitions, value.map(state_partitions));
                 partitions_record(&key.group_id, before.as_ref())
             }

@@ -31,7 +31,8 @@ const TOPICS_COUNT_MAX: usize = 50_000;
 
 /// The error response for a request that is invalid regardless of the group's state.
 pub fn validation_error(request: &Request) -> Option<WireResponse> {
-    let (rack, topics) = (request.rack_id.as_deref(), request.subscribed_topic_names.as_ref());
+    let rack = request.rack_id.as_deref();
+    let topics = request.subscribed_topic_names.as_ref();
     let wrong = if let Some(wrong) = modern::blank_id(Some(&request.member_id), &request.group_id, None, rack)
     {
         wrong
@@ -118,7 +119,8 @@ fn error_response(rejection: Rejection) -> WireResponse {
 }
 
 fn leave(groups: &mut Groups, world: &World<'_>, request: &Request) -> Result<WireResponse, Rejection> {
-    let (name, id) = (&*request.group_id, &*request.member_id);
+    let name = &*request.group_id;
+    let id = &*request.member_id;
     let missing = || Rejection::no_group(SHARE, name, groups.held.contains_key(name));
     let group = groups.find::<Group>(name).ok_or_else(missing)?;
     group.member(id).ok_or_else(|| Rejection::unknown_member(name, id))?;
@@ -135,7 +137,8 @@ fn join_or_update(
     request: &Request,
     out: &mut Vec<Output>,
 ) -> Result<WireResponse, Rejection> {
-    let (name, id) = (&*request.group_id, &*request.member_id);
+    let name = &*request.group_id;
+    let id = &*request.member_id;
     let is_joining = request.member_epoch == JOIN;
     let before = match groups.find::<Group>(name) {
         Some(group) => {
@@ -187,7 +190,8 @@ fn join_or_update(
 }
 
 fn check_member(group: &Group, world: &World<'_>, request: &Request) -> Result<(), Rejection> {
-    let (id, epoch) = (&*request.member_id, request.member_epoch);
+    let id = &*request.member_id;
+    let epoch = request.member_epoch;
     let is_known = group.member(id).is_some();
     modern::check_capacity(SHARE, group.members().len(), is_known, world.settings.share_members_count_max)?;
     let Current { epoch: known, previous_epoch, .. } = *group.current(id);
@@ -327,7 +331,8 @@ fn put_targets(
 /// Moves the member to its target. Returns whether its partitions have changed.
 fn reconcile(groups: &mut Groups, world: &World<'_>, name: &str, id: &str, has_new_epoch: bool) -> bool {
     let group = groups.known::<Group>(name);
-    let (current, epoch) = (group.current(id), group.assignment_epoch());
+    let current = group.current(id);
+    let epoch = group.assignment_epoch();
     let Some(info) = group.member(id).filter(|_| has_new_epoch || current.epoch != epoch) else {
         return false;
     };

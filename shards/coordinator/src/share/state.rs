@@ -128,7 +128,8 @@ impl Operations {
 
 /// Starts to initialize the subscribed partitions that have no state.
 pub fn maybe_initialize(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
-    let (group, version) = (groups.known::<Group>(name), Some(world.topics.version()));
+    let group = groups.known::<Group>(name);
+    let version = Some(world.topics.version());
     if !group.has_changed_topic(world.topics, group.initialized_at) {
         groups.known_mut::<Group>(name).initialized_at = version;
         return;
@@ -137,7 +138,8 @@ pub fn maybe_initialize(groups: &mut Groups, world: &World<'_>, name: &str, out:
         return;
     }
     let mut partitions = group.partitions().clone();
-    let (mut starts, mut is_retry) = (Vec::new(), false);
+    let mut starts = Vec::new();
+    let mut is_retry = false;
     for topic in group.subscribed_topics().filter_map(|topic| world.topics.named(topic)) {
         // A partition added to an already initialized topic starts at offset 0, since all its records were
         // produced after the group subscribed.
@@ -177,7 +179,8 @@ pub fn alter_offsets(
         Ok(group) => (group.epoch(), group.partitions().clone()),
         Err(_) if !groups.held.contains_key(name) => (EPOCH_FIRST, StatePartitions::default()),
         Err(Rejection { error, message }) => {
-            (response.error_code, response.error_message) = (error.code(), message.map(Cow::Owned));
+            response.error_code = error.code();
+            response.error_message = message.map(Cow::Owned);
             return out.push(Output::Response(request_id, Response::AlterShareOffsets(response)));
         }
     };
@@ -232,7 +235,8 @@ pub fn delete_offsets(
     let mut partitions = match empty_group(groups, name) {
         Ok(group) => group.partitions().clone(),
         Err(Rejection { error, message }) => {
-            (response.error_code, response.error_message) = (error.code(), message.map(Cow::Owned));
+            response.error_code = error.code();
+            response.error_message = message.map(Cow::Owned);
             return out.push(Output::Response(request_id, Response::DeleteShareOffsets(response)));
         }
     };
@@ -411,8 +415,10 @@ fn start(
     out: &mut Vec<Output>,
 ) {
     groups.write(Vec::new(), out);
-    let (depends_on, operations) = (groups.newest_write(), &mut groups.share_operations);
-    let (first, group) = (operations.next_number, Arc::<str>::from(name));
+    let depends_on = groups.newest_write();
+    let operations = &mut groups.share_operations;
+    let first = operations.next_number;
+    let group = Arc::<str>::from(name);
     operations.next_number += requests.len() as u64 + 1;
     operations.by_group.insert(Arc::clone(&group), first);
     let operation = Operation {

@@ -41,7 +41,8 @@ impl Maintenance {
     pub(super) fn start(&mut self, world: &World<'_>) {
         self.snapshot_at = world.now.mono.after_ms(world.settings.cold_snapshot_interval_ms);
         self.prune_at = world.now.mono.after_ms(world.settings.prune_interval_ms);
-        (self.has_deleted_topics, self.needs_snapshots) = (true, true);
+        self.has_deleted_topics = true;
+        self.needs_snapshots = true;
     }
 
     pub(super) fn on_write(&mut self) {
@@ -51,7 +52,8 @@ impl Maintenance {
     /// Handles a rollback, which may have undone a snapshot. The older snapshot is then needed again and must
     /// not be pruned.
     pub(super) fn on_rollback(&mut self) {
-        (self.prunable, self.needs_snapshots) = (None, true);
+        self.prunable = None;
+        self.needs_snapshots = true;
         if let Some(sweep) = &mut self.sweep {
             sweep.oldest = None;
         }
@@ -93,7 +95,8 @@ impl ShareStates {
     }
 
     fn begin_sweep(&mut self, world: &World<'_>, out: &mut Vec<Output>) -> Sweep {
-        let (now, maintenance) = (world.now.mono, &mut self.maintenance);
+        let now = world.now.mono;
+        let maintenance = &mut self.maintenance;
         let mut sweep = Sweep { after: None, takes_snapshots: false, oldest: None };
         maintenance.has_deleted_topics = false;
         if maintenance.snapshot_at <= now {
@@ -116,7 +119,8 @@ impl ShareStates {
             return self.write(Record::Tombstone(key), None, out);
         }
         let entry = &self.entries[&key];
-        let (current, now) = (&entry.current, world.now.wall.0);
+        let current = &entry.current;
+        let now = world.now.wall.0;
         let is_cold = now.saturating_sub(current.write_timestamp) >= world.settings.cold_snapshot_interval_ms;
         let mut offset = entry.snapshot_offset;
         if sweep.takes_snapshots && is_cold {

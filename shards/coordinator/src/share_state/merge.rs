@@ -8,7 +8,8 @@ use super::StateBatch;
 #[must_use]
 pub fn merge(left: &[StateBatch], right: &[StateBatch], start_offset: i64) -> Vec<StateBatch> {
     let mut merged: Vec<StateBatch> = Vec::new();
-    let (mut lists, mut next) = ([left, right], start_offset);
+    let mut lists = [left, right];
+    let mut next = start_offset;
     loop {
         for list in &mut lists {
             while list.first().is_some_and(|batch| batch.last_offset < next) {

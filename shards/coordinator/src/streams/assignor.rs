@@ -195,7 +195,8 @@ mod tests {
                     let holders = all.filter(|(_, target)| target.contains(&(role, task.clone())));
                     holders.map(|(member, _)| &member.process_id).collect::<Vec<_>>()
                 };
-                let (active, standbys) = (holders(Role::Active), holders(Role::Standby));
+                let active = holders(Role::Active);
+                let standbys = holders(Role::Standby);
                 let wanted = if shape.is_stateful { spec.standbys_count.min(processes.len() - 1) } else { 0 };
                 assert_eq!((active.len(), standbys.len()), (1, wanted));
                 assert_eq!(active.iter().chain(&standbys).collect::<BTreeSet<_>>().len(), 1 + wanted);
@@ -219,7 +220,8 @@ mod tests {
                 let targets = reassign(&mut spec);
                 check(&spec, &targets);
                 for (member, target) in before.iter().zip(&targets) {
-                    let (old, new) = (active(&member.target), active(target));
+                    let old = active(&member.target);
+                    let new = active(target);
                     assert!(old.is_subset(&new) || new.is_subset(&old), "seed {seed}: a needless move");
                 }
                 assert_eq!(assign(&spec), targets, "seed {seed}");

@@ -91,7 +91,8 @@ fn member(group: &Group, id: &str, info: &MemberInfo) -> Member<'static> {
         });
         offsets.collect()
     };
-    let (current, reported) = (group.current(id), group.task_offsets.get(id).cloned().unwrap_or_default());
+    let current = group.current(id);
+    let reported = group.task_offsets.get(id).cloned().unwrap_or_default();
     Member {
         member_id: owned(id),
         member_epoch: current.epoch,

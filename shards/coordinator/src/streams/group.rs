@@ -282,7 +282,9 @@ impl Recorded for Group {
                 Record::StreamsGroupMetadata(key, std::mem::replace(&mut self.metadata, value))
             }
             Record::StreamsGroupTopology(key, value) => {
-                (self.configured, self.readers, self.changelogs) = (None, BTreeMap::new(), BTreeSet::new());
+                self.configured = None;
+                self.readers = BTreeMap::new();
+                self.changelogs = BTreeSet::new();
                 self.endpoints.values_mut().for_each(|entry| *entry = None);
                 for subtopology in value.iter().flat_map(|topology| &topology.subtopologies) {
                     let id = Arc::<str>::from(&*subtopology.subtopology_id);

@@ -90,7 +90,8 @@ fn sender(client: &Client, request: &Request) -> MemberFields {
 }
 
 fn leave(groups: &mut Groups, world: &World<'_>, request: &Request) -> Result<HeartbeatResult, Rejection> {
-    let (name, id) = (&*request.group_id, &*request.member_id);
+    let name = &*request.group_id;
+    let id = &*request.member_id;
     let missing = || Rejection::no_group(STREAMS, name, groups.held.contains_key(name));
     let group = groups.find::<Group>(name).ok_or_else(missing)?;
     check_identity(group, request)?;
@@ -107,7 +108,8 @@ fn leave(groups: &mut Groups, world: &World<'_>, request: &Request) -> Result<He
     } else {
         membership::remove(groups, world, name, id, &cause);
     }
-    let (member_id, member_epoch) = (owned(id), request.member_epoch);
+    let member_id = owned(id);
+    let member_epoch = request.member_epoch;
     let response =
         WireResponse { member_id, member_epoch, status: Some(Vec::new()), ..WireResponse::default() };
     Ok(HeartbeatResult { response, ..HeartbeatResult::default() })
@@ -115,7 +117,8 @@ fn leave(groups: &mut Groups, world: &World<'_>, request: &Request) -> Result<He
 
 fn check(groups: &Groups, world: &World<'_>, request: &Request) -> Result<Accepted, Rejection> {
     let name = &*request.group_id;
-    let (new, held) = (Group::default(), groups.held.get(name));
+    let new = Group::default();
+    let held = groups.held.get(name);
     // An empty classic group, or a simple group that only stores offsets, is converted to a streams group.
     let is_free = held
         .is_none_or(|held| held.is_idle() && matches!(held.group, None | Some(groups::Group::Classic(_))));
@@ -167,7 +170,9 @@ fn check_member(
     request: &Request,
     owned: Option<&Tasks>,
 ) -> Result<Option<String>, Rejection> {
-    let (id, instance, epoch) = (&*request.member_id, request.instance_id.as_deref(), request.member_epoch);
+    let id = &*request.member_id;
+    let instance = request.instance_id.as_deref();
+    let epoch = request.member_epoch;
     if epoch == JOIN {
         let max = world.settings.streams_members_count_max;
         modern::check_capacity(STREAMS, group.members().len(), group.has_either(id, instance), max)?;
@@ -236,7 +241,8 @@ fn join_or_update(
     accepted: Accepted,
     out: &mut Vec<Output>,
 ) -> HeartbeatResult {
-    let (name, id) = (&*request.group_id, &*request.member_id);
+    let name = &*request.group_id;
+    let id = &*request.member_id;
     let settings = (world.group_settings)(name).streams;
     let was_empty = groups.find::<Group>(name).is_none_or(|group| group.is_empty());
     let member_change = update_member(groups, client, request, &accepted);
@@ -321,7 +327,8 @@ fn update_member(
     request: &Request,
     accepted: &Accepted,
 ) -> Option<&'static str> {
-    let (name, id) = (&*request.group_id, &*request.member_id);
+    let name = &*request.group_id;
+    let id = &*request.member_id;
     let group = groups.find::<Group>(name);
     let was_member = group.is_some_and(|group| group.member(id).is_some());
     if let Some(held) = groups.held.get(name).filter(|_| group.is_none()) {
@@ -367,7 +374,8 @@ fn info(before: Option<&MemberInfo>, client: &Client, request: &Request) -> Memb
     info.instance_id = request.instance_id.clone().or(info.instance_id);
     info.rack_id = request.rack_id.clone().or(info.rack_id);
     info.process_id = request.process_id.clone().unwrap_or(info.process_id);
-    (info.client_id, info.client_host) = (owned(&client.id), owned(&client.host));
+    info.client_id = owned(&client.id);
+    info.client_host = owned(&client.host);
     if request.rebalance_timeout_ms != -1 {
         info.rebalance_timeout_ms = request.rebalance_timeout_ms;
     }
@@ -394,7 +402,8 @@ fn update_epoch(
     settings: &StreamsSettings,
     member_change: Option<&'static str>,
 ) {
-    let (name, version) = (&*request.group_id, Some(world.topics.version()));
+    let name = &*request.group_id;
+    let version = Some(world.topics.version());
     let group = groups.known_mut::<Group>(name);
     let before = membership::metadata(group);
     group.seen_topics = version;

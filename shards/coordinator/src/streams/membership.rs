@@ -196,7 +196,8 @@ pub(super) fn reconcile(groups: &mut Groups, world: &World<'_>, name: &str, id: 
     };
     let timeout_ms = group.member(id).map_or(0, |info| info.rebalance_timeout_ms);
     groups.put(records::current(name, id, Some(&next)));
-    let (timers, due) = (&mut groups.known_mut::<Group>(name).timers, Due::Revocation(id.to_owned()));
+    let timers = &mut groups.known_mut::<Group>(name).timers;
+    let due = Due::Revocation(id.to_owned());
     match next.state {
         State::UnrevokedTasks => timers.set(due, world.now.mono.after_ms(i64::from(timeout_ms))),
         _ => timers.cancel(&due),
@@ -244,7 +245,8 @@ fn maybe_complete(groups: &mut Groups, world: &World<'_>, name: &str) {
     let group = groups.known_mut::<Group>(name);
     let Some(began) = group.rebalance_began.filter(|_| !group.is_rebalancing()) else { return };
     group.rebalance_began = None;
-    let (count, time) = (group.members().len(), (began, world.now.mono));
+    let count = group.members().len();
+    let time = (began, world.now.mono);
     let event =
         events::rebalance_completed(name, STREAMS, group.epoch(), count, time).with("state", group.state());
     groups.log(event);

@@ -140,7 +140,8 @@ pub(super) fn configure(topology: &Topology, topics: &dyn Topics) -> Result<Conf
 
 fn try_configure(topology: &Topology, topics: &dyn Topics) -> Result<Configured, Fault> {
     let all = &topology.subtopologies;
-    let (mut counts, mut missing) = (Counts::new(), BTreeSet::new());
+    let mut counts = Counts::new();
+    let mut missing = BTreeSet::new();
     for name in all.iter().flat_map(|it| &it.source_topics) {
         match topics.named(name) {
             Some(topic) => _ = counts.insert(name, topic.partitions),
@@ -154,7 +155,9 @@ fn try_configure(topology: &Topology, topics: &dyn Topics) -> Result<Configured,
     let repartitioned = || all.iter().flat_map(|it| &it.repartition_source_topics);
     let counts = repartition::count(all, counts, topics)?;
 
-    let (mut subtopologies, mut changelogs, mut inputs_count) = (BTreeMap::new(), Counts::new(), 0);
+    let mut subtopologies = BTreeMap::new();
+    let mut changelogs = Counts::new();
+    let mut inputs_count = 0;
     for subtopology in all {
         let widths = || inputs(subtopology).filter_map(|name| counts.get(name).copied());
         let no_input = || Fault::Invalid("Subtopology does not contain any source topics".to_owned());

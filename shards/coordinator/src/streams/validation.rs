@@ -25,7 +25,8 @@ pub fn check(request: &Request) -> Result<(), Rejection> {
     let mut subtopologies = request.topology.iter().flat_map(|topology| &topology.subtopologies);
     let has_no_pattern = subtopologies.all(|it| it.source_topic_regex.is_empty());
     require(has_no_pattern, "Regular expressions for source topics are not supported yet.")?;
-    let (instance, rack) = (request.instance_id.as_deref(), request.rack_id.as_deref());
+    let instance = request.instance_id.as_deref();
+    let rack = request.rack_id.as_deref();
     if let Some(wrong) = modern::blank_id(Some(&request.member_id), &request.group_id, instance, rack) {
         return Err(Rejection::invalid(wrong));
     }
@@ -64,7 +65,8 @@ fn check_topology(topology: &Topology<'_>) -> Result<(), Rejection> {
     if topology.epoch < 0 {
         return invalid("Topology epoch must be non-negative.".to_owned());
     }
-    let (mut ids, mut count) = (BTreeSet::new(), 0);
+    let mut ids = BTreeSet::new();
+    let mut count = 0;
     for it in &topology.subtopologies {
         if let Some(topic) = it.state_changelog_topics.iter().find(|topic| topic.partitions != 0) {
             return invalid(format!(

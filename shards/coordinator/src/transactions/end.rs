@@ -108,7 +108,8 @@ impl Transaction {
         world: &World<'_>,
         request: &EndTxnRequest<'_>,
     ) -> Result<Plan, ErrorCode> {
-        let (id, epoch) = (ProducerId(request.producer_id), ProducerEpoch(request.producer_epoch));
+        let id = ProducerId(request.producer_id);
+        let epoch = ProducerEpoch(request.producer_epoch);
         // The previous EndTxn response may have been sent before its markers were written, so this request
         // may already belong to the next transaction.
         if self.state.is_prepared() {

@@ -94,7 +94,8 @@ impl Transactions {
     fn expire_some(&mut self, world: &World<'_>, out: &mut Vec<Output>) -> bool {
         let last = world.retention_time.0.saturating_sub(world.settings.id_expiration_ms);
         let from = self.maintenance.walk.take().map_or(Bound::Unbounded, Bound::Excluded);
-        let (mut forgotten, mut expired) = (Vec::new(), Vec::new());
+        let mut forgotten = Vec::new();
+        let mut expired = Vec::new();
         let mut looked_at = None;
         let slice = self.held.range::<Arc<str>, _>((from, Bound::Unbounded)).take(SLICE_IDS_COUNT);
         for (count, (id, held)) in slice.enumerate() {

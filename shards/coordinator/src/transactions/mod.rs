@@ -352,7 +352,9 @@ impl Transactions {
         for (topic, partitions) in &transaction.partitions {
             for partition in partitions {
                 self.numbered += 1;
-                let (number, topic, partition) = (self.numbered, topic.clone(), *partition);
+                let number = self.numbered;
+                let topic = topic.clone();
+                let partition = *partition;
                 let marker = MarkerInFlight {
                     id: id.clone(),
                     depends_on: self.written,

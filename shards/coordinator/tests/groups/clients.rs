@@ -64,7 +64,8 @@ impl Simulation {
         };
         let mut out = Vec::new();
         event(&mut self.groups, &world, &mut out);
-        let (mut reply, mut works) = (None, Vec::new());
+        let mut reply = None;
+        let mut works = Vec::new();
         for output in out {
             match output {
                 Output::Write(write) => {

@@ -6,7 +6,8 @@ use crate::script::Host;
 
 /// Runs a script and compares what each command logs.
 fn check(script: &str, expected: &Expect) {
-    let (mut host, mut text) = (Host::new(1), String::new());
+    let mut host = Host::new(1);
+    let mut text = String::new();
     for line in script.lines().map(str::trim) {
         host.run(line);
         text += &format!("{line}\n");

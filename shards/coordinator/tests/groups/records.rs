@@ -50,7 +50,8 @@ fn kafkas_group_metadata_and_offset_commit_records_round_trip_byte_for_byte() {
     let mut shown = String::new();
     for written in WRITTEN {
         let record = read(written);
-        let (mut key, mut value) = (Vec::new(), Vec::new());
+        let mut key = Vec::new();
+        let mut value = Vec::new();
         let has_value = record.encode(&mut key, &mut value).expect("it fits");
         assert_eq!((&*key, has_value.then_some(&*value)), written);
         shown += &format!("{}\n", short(&record));

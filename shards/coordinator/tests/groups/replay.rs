@@ -76,7 +76,8 @@ fn commands(rng: &mut Rng) -> Vec<String> {
         }
         "send" => {
             let position = one_of(&["t:0", "t:1", "u:0"]);
-            let (offset, producer) = (one_of(&["3", "4"]), one_of(&["7", "8", "9"]));
+            let offset = one_of(&["3", "4"]);
+            let producer = one_of(&["7", "8", "9"]);
             format!("{name} send {group} id= gen=-1 producer={producer} {position}={offset}")
         }
         "end" => format!("end {} {}", one_of(&["7", "8", "9"]), one_of(&["commit", "commit", "abort"])),
@@ -141,7 +142,8 @@ pub fn compacted(log: &[Entry]) -> Vec<Entry> {
     let mut last = BTreeMap::new();
     for (at, entry) in log[..stable_end].iter().enumerate() {
         if let Some(record) = entry.record().filter(|_| outcomes[at] == Some(true)) {
-            let (mut key, mut value) = (Vec::new(), Vec::new());
+            let mut key = Vec::new();
+            let mut value = Vec::new();
             record.encode(&mut key, &mut value).expect("the record is encodable");
             last.insert(key, at);
         }
@@ -159,7 +161,8 @@ pub fn load(log: &[Entry]) -> Groups {
     let mut groups = Groups::new(Rng::new(7));
     for entry in log {
         let read = |record: &Record| {
-            let (mut key, mut value) = (Vec::new(), Vec::new());
+            let mut key = Vec::new();
+            let mut value = Vec::new();
             let has_value = record.encode(&mut key, &mut value).expect("the record is encodable");
             let read = Record::decode(&key, has_value.then_some(&value)).expect("it can be read");
             read.expect("it is about a group")

@@ -385,7 +385,8 @@ impl Host {
     pub fn restart_compacted(&mut self, rng: &mut Rng) {
         let mut newest = BTreeMap::new();
         for record in self.log.iter().filter_map(Entry::record) {
-            let (mut key, mut value) = (Vec::new(), Vec::new());
+            let mut key = Vec::new();
+            let mut value = Vec::new();
             let has_value = record.encode(&mut key, &mut value).expect("it fits");
             newest.insert(key, has_value.then_some(value));
         }

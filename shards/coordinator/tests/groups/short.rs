@@ -41,7 +41,8 @@ impl<'a> Reader<'a> {
             return Self { text: &self.text[end..] };
         }
         let end = self.text.find([' ', ',', '(', ')', '}', ']']).unwrap_or(self.text.len());
-        let (name, rest) = (&self.text[..end], Self { text: &self.text[end..] });
+        let name = &self.text[..end];
+        let rest = Self { text: &self.text[end..] };
         if let Some(fields) = rest.skip(" { ") {
             return fields.fields(out);
         }

@@ -519,7 +519,8 @@ fn endpoint_information_is_encoded_again_only_for_the_member_that_changed() {
         let user_endpoint = Some(Endpoint { host: request.member_id.clone(), port: 1 });
         send(&mut host, Heartbeat { user_endpoint, ..request }).endpoints.unwrap_or_default()
     };
-    let (one, two) = (endpoints(join("a")), endpoints(join("b")));
+    let one = endpoints(join("a"));
+    let two = endpoints(join("b"));
     assert!(Arc::ptr_eq(&one[0], &two[0]));
     let revoked = endpoints(report("a", 2, &[0, 1], &[]));
     let entry = EndpointToPartitions::decode(&mut protocol::Reader::new(&revoked[0]), 1).unwrap();
@@ -547,7 +548,8 @@ fn a_topology_is_the_same_in_any_order_of_its_lists() {
         ..subtopology("0", &["a", "b", "c"])
     };
     let is_admitted = |change: fn(&mut Subtopology<'static>)| {
-        let (mut host, mut second) = (Host::new(1), first.clone());
+        let mut host = Host::new(1);
+        let mut second = first.clone();
         assert_eq!(send(&mut host, join_with("a", vec![first.clone()])).response.error_code, 0);
         change(&mut second);
         send(&mut host, join_with("b", vec![second])).response.error_code == 0

@@ -12,7 +12,8 @@ fn record_format_follows_transaction_version() {
         Transaction::new(ProducerId(5)).renewed(None, 60_000, Timestamp(1)).expect("it has epochs left");
     for (version, format) in [(0, 0), (1, 1), (2, 1)] {
         let record = new.record("x", version);
-        let (mut key, mut value) = (Vec::new(), Vec::new());
+        let mut key = Vec::new();
+        let mut value = Vec::new();
         assert!(record.encode_to(&mut key, &mut value).expect("it can be written"));
         assert_eq!(key, [0, 0, 0, 1, b'x']);
         assert_eq!(value[..2], [0, format]);

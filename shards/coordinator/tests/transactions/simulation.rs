@@ -287,7 +287,8 @@ impl Simulation {
             }
             (Response::AddPartitions(added), NextStep::Write(number)) => {
                 let partition = added.topic_results[0].results_by_partition[0].partition_index as usize;
-                let (id, epoch) = (ProducerId(producer.identity.0), ProducerEpoch(producer.identity.1));
+                let id = ProducerId(producer.identity.0);
+                let epoch = ProducerEpoch(producer.identity.1);
                 if !self.partitions[partition].write(id, epoch, number) {
                     producer.next_step = NextStep::Begin;
                     return;
@@ -463,7 +464,8 @@ fn seen(transactions: &Transactions, id: &str) -> Option<Transaction> {
 fn load(log: &[Record]) -> Transactions {
     let mut transactions = Transactions::new();
     for record in log {
-        let (mut key, mut value) = (Vec::new(), Vec::new());
+        let mut key = Vec::new();
+        let mut value = Vec::new();
         let has_value = record.encode_to(&mut key, &mut value).expect("the record is encodable");
         let read = Record::decode(&key, has_value.then_some(&value)).expect("it can be read");
         transactions.replay(read.expect("it is about a transaction"));

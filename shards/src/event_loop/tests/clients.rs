@@ -169,7 +169,8 @@ impl Client {
             let (head, arrived) = &mut self.response;
             let part = bytes.len().min(request.response_size as usize - *arrived);
             head.extend_from_slice(&bytes[..part.min(4 - head.len())]);
-            (*arrived, bytes) = (*arrived + part, &bytes[part..]);
+            *arrived = *arrived + part;
+            bytes = &bytes[part..];
             if *arrived == request.response_size as usize {
                 assert_eq!(std::mem::take(&mut self.response).0, request.sequence.to_be_bytes());
                 self.on_response(now, request, sent_at);
@@ -209,7 +210,9 @@ impl Client {
             Kind::Follower => (100, 3_000, 0, 0, 200_000),
         };
         let mut vary = |mean: u64| (mean - mean / 32 + self.rng.below(mean / 16)) as u32;
-        let (size, cpu_ns, response_size) = (vary(size), vary(cpu_ns), vary(response_size));
+        let size = vary(size);
+        let cpu_ns = vary(cpu_ns);
+        let response_size = vary(response_size);
         let sequence = (self.responses.len() + self.in_flight.len()) as u32;
         let mut head = BytesMut::with_capacity(HEAD_SIZE);
         head.put_u32(size - 4);

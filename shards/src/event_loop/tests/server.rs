@@ -63,7 +63,8 @@ impl Server {
     }
 
     fn on_frame(&mut self, conn: ConnId, frame: BytesMut, effects: &mut Effects) {
-        let (request, frame) = (Request::decode(&frame), frame.freeze());
+        let request = Request::decode(&frame);
+        let frame = frame.freeze();
         let connection = self.connections.get_mut(&conn).expect("it was accepted");
         let Request { sequence, appends_count, messages_count, .. } = request;
         assert_eq!(std::mem::replace(&mut connection.next_sequence, sequence + 1), sequence);

@@ -86,14 +86,19 @@ impl Bench {
     }
 
     fn run(&mut self, ms: u64) -> Outcome {
-        let (mut outcome, mut queued_ms) = (Outcome::default(), Vec::new());
+        let mut outcome = Outcome::default();
+        let mut queued_ms = Vec::new();
         for tick in 0..ms * MS / TICK_NS {
             self.now.0 += TICK_NS;
             while let Some((_, ticket, size, reader)) = self.in_flight.pop_front_if(|it| it.0 <= self.now) {
                 let Some(ticket) = ticket else { continue };
                 self.queue.window.end(self.now, ticket, true);
                 outcome.pieces_count += 1;
-                *if reader.is_some() { &mut outcome.read_mb } else { &mut outcome.written_mb } += size;
+                if reader.is_some() {
+                    outcome.read_mb += size;
+                } else {
+                    outcome.written_mb += size;
+                }
                 reader.into_iter().for_each(|reader| self.consumers[reader as usize].1 -= 1);
             }
             let foreign = self.in_flight.iter().filter(|it| it.1.is_none()).map(|it| it.2).sum::<u64>();

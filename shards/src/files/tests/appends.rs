@@ -71,8 +71,10 @@ fn frozen_log_dir_delays_no_append_to_another_unless_the_setting_allows_it() {
         setup.log_dirs = [1, 2].map(|it| LogDirSetup { device: Some(it), activity: Arc::default() }).into();
         setup.offloads_appends = setting;
         core.files.set_offload(setup.offload());
-        let (frozen, other) = (core.file("a/0"), core.file("b/0"));
-        (core.backend.frozen, core.backend.is_ring) = (core.files.descriptor(&frozen).ok(), is_ring);
+        let frozen = core.file("a/0");
+        let other = core.file("b/0");
+        core.backend.frozen = core.files.descriptor(&frozen).ok();
+        core.backend.is_ring = is_ring;
         core.append(&frozen, 0, b"one");
         core.append(&frozen, 3, b"two");
         let stuck = core.backend.started.pop_front();
@@ -101,8 +103,10 @@ fn only_the_refused_rest_of_an_append_leaves_the_core() {
     for (size, accepted) in
         [(100, 0), (100, 40), (600 * KIB, 0), (600 * KIB, 128 * KIB), (600 * KIB, 300_000)]
     {
-        let (mut core, bytes) = (Core::refusing("refused"), pattern(size + 2));
-        let (file, neighbour) = (core.file("a/0"), core.file("a/1"));
+        let mut core = Core::refusing("refused");
+        let bytes = pattern(size + 2);
+        let file = core.file("a/0");
+        let neighbour = core.file("a/1");
         core.end_turn(true);
         core.backend.limit = Some((accepted, libc::EAGAIN));
         core.append_parts(&file, 0, &bytes[..size]);
@@ -136,8 +140,10 @@ fn large_append_is_sliced_only_under_contention_and_small_ones_pass_it() {
     for (is_contended, sizes_kib) in
         [(true, &[128, 256, 384, 512, 640, 768, 896, 1000][..]), (false, &[1000])]
     {
-        let (mut core, bytes) = (Core::new("sliced", EXT4), pattern(1000 * KIB));
-        let (large, small) = (core.file("a/0"), core.file("a/1"));
+        let mut core = Core::new("sliced", EXT4);
+        let bytes = pattern(1000 * KIB);
+        let large = core.file("a/0");
+        let small = core.file("a/1");
         core.end_turn(is_contended);
         core.append_parts(&large, 0, &bytes);
         for (turn, size_kib) in sizes_kib.iter().enumerate() {
@@ -183,7 +189,8 @@ fn append_that_a_full_disk_cuts_at_any_slice_fails_once_and_leaves_a_prefix() {
 
 #[test]
 fn rest_of_a_sliced_append_leaves_the_core_once_a_slice_has_stalled() {
-    let (mut core, bytes) = (Core::new("slice-stall", EXT4), pattern(512 * KIB));
+    let mut core = Core::new("slice-stall", EXT4);
+    let bytes = pattern(512 * KIB);
     let file = core.file("a/0");
     core.end_turn(true);
     core.backend.write_ms = 500;
@@ -196,7 +203,8 @@ fn rest_of_a_sliced_append_leaves_the_core_once_a_slice_has_stalled() {
 
 #[test]
 fn during_a_hold_a_small_append_waits_only_for_its_own_file() {
-    let (mut core, bytes) = (Core::new("hold", EXT4), pattern(100 * KIB));
+    let mut core = Core::new("hold", EXT4);
+    let bytes = pattern(100 * KIB);
     let files = Vec::from_iter((0..8).map(|number| core.file(&format!("a/{number}"))));
     core.backend.write_ms = 500;
     assert!(core.append(&core.file("a/stalled"), 0, b"x"));
@@ -212,8 +220,10 @@ fn during_a_hold_a_small_append_waits_only_for_its_own_file() {
 
 #[test]
 fn append_leaves_the_core_only_while_its_own_file_is_being_written_back() {
-    let (mut core, bytes) = (Core::new("write-back", EXT4), pattern(600 * KIB));
-    let (file, neighbour) = (core.file("a/0"), core.file("a/1"));
+    let mut core = Core::new("write-back", EXT4);
+    let bytes = pattern(600 * KIB);
+    let file = core.file("a/0");
+    let neighbour = core.file("a/1");
     core.end_turn(true);
     core.append_parts(&file, 0, &bytes[..400 * KIB]);
     core.append_parts(&file, 400 * KIB, &bytes[400 * KIB..]);

@@ -138,7 +138,8 @@ fn reads_that_skip_the_gate_keep_the_read_ahead_beside_a_producer() {
             core.complete();
         }
         // The reads above may have been direct ones.
-        let (before, open) = (cached_size(), file.get_if_open().unwrap());
+        let before = cached_size();
+        let open = file.get_if_open().unwrap();
         let fd = open.raw_fd().unwrap();
         let _ = sys::file::try_pread(fd, &mut [0; 1], 32 * MIB);
         let _ = sys::file::try_pread(fd, &mut [0; 1], 32 * MIB + sys::file::page_size());
@@ -184,7 +185,8 @@ fn background_work_reads_ahead_only_what_has_passed_the_gate() {
 fn a_sync_waits_for_the_write_back_of_its_file_unless_the_gate_is_stuck() {
     let core = Core::new("gate-sync", EXT4);
     let budgets = watch(&core);
-    let (file, bytes) = (core.file("a/0"), vec![1; 3 * MIB as usize + 100_000]);
+    let file = core.file("a/0");
+    let bytes = vec![1; 3 * MIB as usize + 100_000];
     let file = file.get_if_open().unwrap();
     file.write_at(&bytes, 0).unwrap();
     let began = clock::mono();

@@ -88,7 +88,8 @@ impl Core {
         schedule.on_turn(began);
         for (index, client) in clients.iter_mut().enumerate() {
             if client.left == 0 && client.due <= began {
-                (client.left, client.queued_in) = (client.burst, Some(*turns_count));
+                client.left = client.burst;
+                client.queued_in = Some(*turns_count);
                 schedule.push(*direction, ConnId(index as u64), &mut client.account);
             }
         }
@@ -130,7 +131,8 @@ impl Core {
     /// Forgets the counts so far, runs for this long, and returns the longest turn.
     fn run(&mut self, ms: i64) -> u64 {
         self.clients.iter_mut().for_each(|client| (client.cost_ns, client.waited_turns_max) = (0, 0));
-        let (end, mut longest_ns) = (self.now.after_ms(ms), 0);
+        let end = self.now.after_ms(ms);
+        let mut longest_ns = 0;
         while self.now < end {
             longest_ns = longest_ns.max(self.turn());
         }
@@ -194,7 +196,8 @@ fn pipelining_connection_is_charged_the_measured_time_of_its_requests() {
     core.clients[0].measured_ns = 500_000;
     core.run(100);
     core.run(1_000);
-    let (cost_ns, share_ns) = (core.clients[0].cost_ns, core.cost_ns(0..100) / 100);
+    let cost_ns = core.clients[0].cost_ns;
+    let share_ns = core.cost_ns(0..100) / 100;
     assert!(cost_ns.abs_diff(share_ns) * 10 <= share_ns, "{cost_ns}, {share_ns}");
 }
 
@@ -205,10 +208,13 @@ fn expensive_requests_on_a_quiet_core_do_not_count_against_a_connection_in_a_lat
     core.run(5_000);
     core.clients.extend((0..100).map(|_| endless(requests(1, 64 << 10))));
     let changed = &mut core.clients[0];
-    (changed.work, changed.burst, changed.measured_ns) = (requests(1, 64 << 10), u32::MAX, 0);
+    changed.work = requests(1, 64 << 10);
+    changed.burst = u32::MAX;
+    changed.measured_ns = 0;
     core.run(100);
     core.run(300);
-    let (cost_ns, share_ns) = (core.clients[0].cost_ns, core.cost_ns(0..101) / 101);
+    let cost_ns = core.clients[0].cost_ns;
+    let share_ns = core.cost_ns(0..101) / 101;
     assert!(cost_ns.abs_diff(share_ns) * 10 <= share_ns, "{cost_ns}, {share_ns}");
 }
 
@@ -230,7 +236,8 @@ fn quiet_connections_and_peers_do_not_starve_the_busy_ones() {
     core.run(30);
     core.run(300);
     // Those for which a turn has no room are busy, and the third lane has at least half of the time.
-    let (busy_ns, quiet_ns) = (core.cost_ns(0..10) / 10, core.cost_ns(10..2_010) / 2_000);
+    let busy_ns = core.cost_ns(0..10) / 10;
+    let quiet_ns = core.cost_ns(10..2_010) / 2_000;
     assert!(busy_ns * 2 >= quiet_ns, "{busy_ns}, {quiet_ns}");
 
     let busy = (0..10).map(|_| endless(requests(1, 64 << 10)));
@@ -319,7 +326,8 @@ fn many_busy_connections_deliver_few_frames_each() {
 
 #[test]
 fn response_of_a_mebibyte_is_one_slice_when_nothing_else_waits() {
-    let (mut schedule, mut account) = (Schedule::default(), Account::new(false));
+    let mut schedule = Schedule::default();
+    let mut account = Account::new(false);
     let mut size_max = |schedule: &mut Schedule| {
         schedule.push(Direction::Send, ConnId(1), &mut account);
         schedule.begin(Direction::Send);

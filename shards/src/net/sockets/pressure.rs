@@ -102,7 +102,9 @@ impl Pressure {
     fn try_overdraft(&mut self, conn: &mut Conn, buffers: &Buffers, now: Mono) -> bool {
         if buffers.acquire_overdraft_in_turn(self.held_since, now) {
             conn.input.overdraw();
-            (self.holder, self.held_since, conn.progress_at) = (Some(conn.id), now, now);
+            self.holder = Some(conn.id);
+            self.held_since = now;
+            conn.progress_at = now;
         }
         conn.input.has_overdraft
     }
@@ -118,7 +120,8 @@ impl Pressure {
             false => (conn.input.frame_size() / PROGRESS_DIVISOR).clamp(PROGRESS_SIZE_MIN, PROGRESS_SIZE_MAX),
         };
         if is_done || conn.received_since >= step() {
-            (conn.progress_at, conn.received_since) = (now, 0);
+            conn.progress_at = now;
+            conn.received_since = 0;
         }
         conn.input.is_reserved &= !is_done;
         if is_done && std::mem::take(&mut conn.input.has_overdraft) {

@@ -66,7 +66,8 @@ impl Backend for Endless {
 
     /// Receives from an endless stream of frames.
     fn recv(&mut self, socket: BorrowedFd<'_>, bytes: &mut BytesMut, max: usize) -> io::Result<usize> {
-        let (len, key) = ((self.frame_size as u32).to_be_bytes(), self.api_key.code().to_be_bytes());
+        let len = (self.frame_size as u32).to_be_bytes();
+        let key = self.api_key.code().to_be_bytes();
         let frame = [len.as_slice(), &key, &vec![7; self.frame_size - 2]].concat();
         let fd = std::os::fd::AsRawFd::as_raw_fd(&socket);
         let at = self.received.entry(fd).or_default();
@@ -110,7 +111,9 @@ fn connected(count: usize) -> (Sockets, Endless, Vec<(ConnId, i32)>, Vec<UnixStr
     let buffers = Buffers::new(Budget::new(u64::MAX));
     let log = CloseLog::new(Arc::new(|_, _| ()));
     let mut sockets = Sockets::new(buffers, Arc::new(limits), Arc::default(), Arc::default(), log);
-    let (mut events, mut ids, mut others) = (Vec::new(), Vec::new(), Vec::new());
+    let mut events = Vec::new();
+    let mut ids = Vec::new();
+    let mut others = Vec::new();
     for _ in 0..count {
         let (here, there) = UnixStream::pair().expect("two descriptors");
         let fd = std::os::fd::AsRawFd::as_raw_fd(&here);
@@ -137,10 +140,12 @@ fn first_request_has_waited_for_its_core_but_not_to_be_accepted() {
     let mut client = std::net::TcpStream::connect(listener.local_addr().unwrap()).expect("it listens");
     io::Write::write_all(&mut client, b"request").expect("the send buffer has space");
     std::thread::sleep(Duration::from_millis(60));
-    let ((socket, address), accepted_at) = (listener.accept().expect("a client waits"), backend.mono());
+    let (socket, address) = listener.accept().expect("a client waits");
+    let accepted_at = backend.mono();
     std::thread::sleep(Duration::from_millis(20));
-    let (transport, now, mut events) =
-        (std::os::fd::OwnedFd::from(socket).into(), backend.mono(), Vec::new());
+    let transport = std::os::fd::OwnedFd::from(socket).into();
+    let now = backend.mono();
+    let mut events = Vec::new();
     sockets.open(transport, ListenerId(0), (address, None, accepted_at), now, &mut backend, &mut events);
     let Some(Event::Accepted { conn, .. }) = events.pop() else { panic!("expected an Accepted event") };
     sockets.table.get(conn).expect("it is open").input.readable = true;
@@ -178,7 +183,8 @@ fn small_response_is_sent_first_while_large_ones_share_turns() {
     sockets.queue_shared(ids[0].0, Bytes::from(vec![0; large]), Mono(0));
     sockets.queue_file(ids[1].0, file.clone(), 0, large, Mono(0));
     sockets.queue_file(ids[2].0, file, 0, large, Mono(0));
-    let (mut turns, mut totals) = (0, Map::<i32, usize>::default());
+    let mut turns = 0;
+    let mut totals = Map::<i32, usize>::default();
     while sockets.has_work(false) {
         sockets.queue_copy(ids[3].0, b"small", Mono(0));
         sockets.flush(Mono(0), &mut backend, &mut Vec::new());
@@ -199,7 +205,8 @@ fn small_response_is_sent_first_while_large_ones_share_turns() {
 fn busy_connections_do_not_starve_others() {
     let (mut sockets, mut backend, ids, _others) = connected(40);
     let readable = Readiness { readable: true, ..Readiness::default() };
-    let (mut events, mut delivered) = (Vec::new(), Map::<ConnId, usize>::default());
+    let mut events = Vec::new();
+    let mut delivered = Map::<ConnId, usize>::default();
     for turn in 0..600 {
         // The last connection starts late, when the receive buffers of the others have grown.
         let count = if turn < 300 { 39 } else { 40 };
@@ -224,7 +231,8 @@ fn large_frame_is_received_in_slices_and_counted_once() {
     let (mut sockets, mut backend, ids, _others) = connected(1);
     backend.frame_size = 1_000_000;
     sockets.changed(WatchKey(ids[0].0.0), Readiness { readable: true, ..Readiness::default() }, &mut backend);
-    let (mut events, mut turns) = (Vec::new(), 0);
+    let mut events = Vec::new();
+    let mut turns = 0;
     while events.len() < 3 {
         sockets.read(Mono(0), &mut backend, &mut events);
         turns += 1;
@@ -394,11 +402,13 @@ fn pipelined_fetches_do_not_monopolize_the_reserved_request_memory() {
     let (mut sockets, mut backend, ids, _others) = connected(8);
     sockets.buffers = Buffers::new(Budget::new(0));
     assert!(sockets.buffers.acquire_overdraft());
-    (backend.frame_size, backend.api_key) = (20_001, ApiKey::Fetch);
+    backend.frame_size = 20_001;
+    backend.api_key = ApiKey::Fetch;
     for (conn, _) in &ids {
         sockets.changed(WatchKey(conn.0), Readiness { readable: true, ..Readiness::default() }, &mut backend);
     }
-    let (mut events, mut delivered) = (Vec::new(), Map::default());
+    let mut events = Vec::new();
+    let mut delivered = Map::default();
     for _ in 0..200 {
         sockets.read(Mono(0), &mut backend, &mut events);
         for event in events.drain(..) {
@@ -421,9 +431,11 @@ fn longest_waits_ms(stuck_ms: i64) -> [i64; 3] {
         ids.iter().for_each(|(conn, _)| sockets.changed(WatchKey(conn.0), readable, &mut backend));
         (sockets, backend, others)
     });
-    let (mut waits_ms, mut longest_ms) = ([0; 3], [0; 3]);
+    let mut waits_ms = [0; 3];
+    let mut longest_ms = [0; 3];
     for ms in (0..2_000).step_by(10) {
-        let (now, running_count) = (Mono(0).after_ms(ms), if ms < stuck_ms { 3 } else { 2 });
+        let now = Mono(0).after_ms(ms);
+        let running_count = if ms < stuck_ms { 3 } else { 2 };
         for (index, (sockets, backend, _)) in shards[..running_count].iter_mut().enumerate() {
             // A shard that releases the overdraft reads again before another one wakes.
             let mut events = Vec::new();
@@ -464,7 +476,8 @@ fn send_slowly(
     let (mut sockets, mut backend, ids, _others) = connected(count);
     sockets.buffers = Buffers::new(Budget::with_allowance(BUDGET, BUDGET, credit));
     backend.frame_size = 200_000;
-    let (mut events, mut delivered) = (Vec::new(), vec![None; count]);
+    let mut events = Vec::new();
+    let mut delivered = vec![None; count];
     for ms in (0..ms).step_by(10) {
         let now = Mono(0).after_ms(ms as i64);
         for (number, (conn, fd)) in ids.iter().enumerate() {

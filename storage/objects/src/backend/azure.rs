@@ -27,7 +27,8 @@ const METADATA_URL_DEFAULT: &str = "http://169.254.169.254/metadata/identity/oau
 const RESOURCE: &str = "https://storage.azure.com";
 
 pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, String> {
-    let (azure, variables) = (storage.under("azure."), Options::new(environment, ""));
+    let azure = storage.under("azure.");
+    let variables = Options::new(environment, "");
     let http = Http::new(Rules::Azure, environment, true)?;
     let (account, key, sas, endpoint) = match azure.text("connection.string") {
         Some(text) => {
@@ -133,7 +134,8 @@ fn variable(environment: &Props, key: Key) -> &str {
 
 /// URLs and names are checked only where they are used, since a variable may be meant for another program.
 fn of_environment(environment: &Props) -> Result<MicrosoftAzureBuilder, String> {
-    let (variables, mut builder) = (Options::new(environment, ""), MicrosoftAzureBuilder::new());
+    let variables = Options::new(environment, "");
+    let mut builder = MicrosoftAzureBuilder::new();
     for (key, name) in known_variables(environment) {
         let value = match key {
             Key::Token => variables.token(name)?,
@@ -227,14 +229,15 @@ fn connection_string(fields: &Options<'_>) -> Result<Account, String> {
         None => {
             let or =
                 |key: &str, default: &'static str| fields.text(key).map_or(Ok(default), |_| fields.name(key));
-            let (scheme, suffix) =
-                (or("DefaultEndpointsProtocol", "https")?, or("EndpointSuffix", "core.windows.net")?);
+            let scheme = or("DefaultEndpointsProtocol", "https")?;
+            let suffix = or("EndpointSuffix", "core.windows.net")?;
             let account = fields.name("AccountName")?;
             (account.to_owned(), parse_url(&format!("{scheme}://{account}.blob.{suffix}"))?)
         }
     };
     let owned = |key: &str| fields.text(key).map(str::to_owned);
-    let (key, sas) = (owned("AccountKey"), owned("SharedAccessSignature"));
+    let key = owned("AccountKey");
+    let sas = owned("SharedAccessSignature");
     if key.is_none() && sas.is_none() {
         return Err("must have AccountKey or SharedAccessSignature".to_owned());
     }

@@ -87,7 +87,8 @@ impl Bucket {
         if response.range != range {
             return Err(wrong_length());
         }
-        let (mut buffer, mut filled) = (Buffer::new((range.end - range.start) as usize), 0);
+        let mut buffer = Buffer::new((range.end - range.start) as usize);
+        let mut filled = 0;
         let mut body = response.into_stream();
         while let Some(piece) = body.next().await {
             let piece = piece.map_err(|error| self.failure(key, &error))?;
@@ -161,7 +162,8 @@ impl Bucket {
     }
 
     pub(super) async fn list(&self, below: &Path) -> Outcome<Listing> {
-        let (mut objects, mut listing) = (self.client.list(Some(below)), Listing::new());
+        let mut objects = self.client.list(Some(below));
+        let mut listing = Listing::new();
         loop {
             let next = tokio::time::timeout(LIST_PAGE_TIMEOUT, objects.next()).await;
             let Some(object) = next.map_err(|_| self.timed_out(LIST_PAGE_TIMEOUT))? else {

@@ -54,7 +54,8 @@ impl Folder {
     }
 
     pub(super) async fn get(&self, key: &Path, extent: &Extent) -> Outcome<Buffer> {
-        let (name, extent) = (key.clone(), extent.clone());
+        let name = key.clone();
+        let extent = extent.clone();
         self.run(key, move |_, path| {
             let file = File::open(path)?;
             let range = match extent.within(&name, file.metadata()?.len()) {
@@ -76,13 +77,15 @@ impl Folder {
         mut checker: Checker,
         len: u32,
     ) -> Outcome<(Buffer, u64)> {
-        let (name, start) = (key.clone(), checker.position());
+        let name = key.clone();
+        let start = checker.position();
         self.run(key, move |_, path| {
             let file = File::open(path)?;
             if file.metadata()?.len() < start + u64::from(len) {
                 return Ok(Err(too_short(&name)));
             }
-            let (mut buffer, mut checked) = (Buffer::new(len as usize), Ok(()));
+            let mut buffer = Buffer::new(len as usize);
+            let mut checked = Ok(());
             for slice in slices(buffer.len()) {
                 file.read_exact_at(&mut buffer[slice.clone()], start + slice.start as u64)?;
                 checked = checked.and_then(|()| checker.take(&buffer[slice]));
@@ -147,7 +150,8 @@ impl Folder {
     pub(super) async fn list(&self, below: &Path) -> Outcome<Listing> {
         self.run(below, |folder, path| {
             fs::metadata(&folder.root)?;
-            let (mut listing, mut folders) = (Listing::new(), vec![path.to_owned()]);
+            let mut listing = Listing::new();
+            let mut folders = vec![path.to_owned()];
             while let Some(next) = folders.pop() {
                 for entry in unless_gone(fs::read_dir(next))?.into_iter().flatten() {
                     let entry = entry?;
@@ -171,7 +175,8 @@ impl Folder {
         key: &Path,
         work: impl FnOnce(&Self, &FilePath) -> io::Result<T> + Send + 'static,
     ) -> Outcome<T> {
-        let (folder, key) = (self.clone(), key.clone());
+        let folder = self.clone();
+        let key = key.clone();
         blocking(move || {
             work(&folder, &folder.root.join(key.as_ref())).map_err(|error| match error.kind() {
                 // A file name that is too long counts as a missing object, so that a copy that failed for
@@ -187,7 +192,8 @@ impl Folder {
 /// Moves the kernel's read-ahead on after a read of `len` bytes at `position`. The kernel cannot recognise a
 /// sequential reader that opens the file for each read.
 fn read_ahead(file: &File, position: u64, len: u32) {
-    let (position, len) = (position as libc::off_t, libc::off_t::from(len));
+    let position = position as libc::off_t;
+    let len = libc::off_t::from(len);
     let start = if position == 0 { len } else { position + READ_AHEAD_BYTES };
     for from in (start..position + len + READ_AHEAD_BYTES).step_by(HINT_BYTES as usize) {
         // SAFETY: plain call without pointers.

@@ -47,7 +47,8 @@ struct ServiceAccountFile {
 }
 
 pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, String> {
-    let (gcs, variables) = (storage.under("gcs."), Options::new(environment, ""));
+    let gcs = storage.under("gcs.");
+    let variables = Options::new(environment, "");
     let http = Http::new(Rules::Google, environment, true)?;
     let mut endpoint = gcs.url("endpoint.url")?;
     let sources =
@@ -65,7 +66,8 @@ pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, Stri
         _ => return Err(gcs.error("credentials.*", "set exactly one of json, path and default")),
     };
     // Only a bulk delete would need the JSON API, which an endpoint may lack.
-    let (builder, mut renewal) = (GoogleCloudStorageBuilder::new().with_disable_bulk_delete(true), None);
+    let builder = GoogleCloudStorageBuilder::new().with_disable_bulk_delete(true);
+    let mut renewal = None;
     let builder = match identity {
         Identity::Anonymous => builder.with_bearer_token("").with_skip_signature(true),
         Identity::Token(token) => builder.with_credentials(token),

@@ -154,7 +154,8 @@ impl Backend {
             Extent::Range(range) => range.end - range.start,
             Extent::Whole { .. } => 0,
         };
-        let (extent, limit) = (&extent, self.attempt_time(Instant::now(), len));
+        let extent = &extent;
+        let limit = self.attempt_time(Instant::now(), len);
         let buffer = self.attempt(Operation::Get, key, limit, on_target!(self, get(key, extent))).await?;
         add(&self.monitor.metrics.of(Operation::Get).bytes, buffer.len() as u64);
         Ok(buffer)
@@ -295,8 +296,8 @@ impl Backend {
         limit: Duration,
         attempt: impl Future<Output = Outcome<T>>,
     ) -> Outcome<T> {
-        let (metrics, is_failing) =
-            (self.monitor.metrics.of(operation), &self.is_failing[operation as usize]);
+        let metrics = self.monitor.metrics.of(operation);
+        let is_failing = &self.is_failing[operation as usize];
         let fields = || vec![("operation", operation.name().to_owned()), ("key", key.to_string())];
         let began = Instant::now();
         let mut pending = pin!(attempt);

@@ -104,7 +104,8 @@ impl Renewal {
             Ok(outcome) => outcome.map_err(|error| error.to_string()),
             Err(_) => Err(format!("no response within {} ms", FETCH_TIMEOUT.as_millis())),
         };
-        let (mut state, now) = (lock(&self.state), Instant::now());
+        let mut state = lock(&self.state);
+        let now = Instant::now();
         state.error = outcome.as_ref().err().map(|cause| format!("{}: {cause}", self.step));
         state.unreported_error = state.error.clone();
         state.fetch_at =

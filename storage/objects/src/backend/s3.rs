@@ -61,12 +61,14 @@ const PROVIDERS: [Provider; 5] = [
 ];
 
 pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, String> {
-    let (s3, aws) = (storage.under("s3."), storage.under("aws."));
+    let s3 = storage.under("s3.");
+    let aws = storage.under("aws.");
     let variables = Options::new(environment, "AWS_");
     let http = Http::new(Rules::Aws, environment, aws.flag("certificate.check.enabled")? != Some(false))?
         .with_md5(s3.flag("legacy.md5.plugin.enabled")? == Some(true));
     let (plain, endpoint) = builder(&s3, &variables)?;
-    let (peer, mut renewal) = (http.peer(&endpoint), None);
+    let peer = http.peer(&endpoint);
+    let mut renewal = None;
     let plain = match identity(&aws, &variables, s3.name("region")?)? {
         Identity::Anonymous => plain.with_skip_signature(true),
         Identity::Keys(keys) => plain.with_credentials(keys),
@@ -93,7 +95,8 @@ pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, Stri
 
 /// Also returns the endpoint.
 fn builder(s3: &Options<'_>, variables: &Options<'_>) -> Result<(AmazonS3Builder, String), String> {
-    let (bucket, region) = (s3.name("bucket.name")?, s3.name("region")?);
+    let bucket = s3.name("bucket.name")?;
+    let region = s3.name("region")?;
     let (endpoint, is_bucket_in_host) = bucket_endpoint(s3, variables)?;
     let builder = AmazonS3Builder::new()
         .with_bucket_name(bucket)
@@ -132,7 +135,8 @@ fn express_endpoint(bucket: &str, region: &str) -> Option<String> {
 
 /// Also returns whether the bucket is part of the host name, which Amazon's clients prefer.
 fn bucket_endpoint(s3: &Options<'_>, variables: &Options<'_>) -> Result<(String, bool), String> {
-    let (bucket, region) = (s3.name("bucket.name")?, s3.name("region")?);
+    let bucket = s3.name("bucket.name")?;
+    let region = s3.name("region")?;
     let sources = [(s3, "endpoint.url"), (variables, "ENDPOINT_URL_S3"), (variables, "ENDPOINT_URL")];
     let named = sources.into_iter().find_map(|(options, key)| options.url(key).transpose()).transpose()?;
     let url = match (named, express_endpoint(bucket, region)) {

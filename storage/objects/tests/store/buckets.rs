@@ -11,7 +11,8 @@ use crate::rig::{MIB, Rig, SECRET, Scratch, Segment, aiven, data, google, s3, wa
 
 #[test]
 fn google_and_azure_round_trip() {
-    let (small, large) = (Segment::new(0, 1000, 100), Segment::new(0, 9 * MIB, 100_000));
+    let small = Segment::new(0, 1000, 100);
+    let large = Segment::new(0, 9 * MIB, 100_000);
     let google = aiven("gcs.GcsStorage") + ".storage.gcs.bucket.name=bucket\n.storage.gcs.endpoint.url=URL\n";
     let azure = aiven("azure.AzureBlobStorage") + ".storage.azure.container.name=bucket\n";
     let account = r#"{"private_key":"","private_key_id":"","client_email":"","disable_oauth":true}"#;
@@ -44,7 +45,9 @@ fn google_and_azure_round_trip() {
 
 #[test]
 fn s3_uploads_have_the_storage_class_and_rotated_credentials() {
-    let (mock, folder, segment) = (Mock::start(), Scratch::new(), Segment::new(0, 1000, 100));
+    let mock = Mock::start();
+    let folder = Scratch::new();
+    let segment = Segment::new(0, 1000, 100);
     let file = folder.0.join("credentials");
     fs::write(&file, "aws.access.key.id=first\naws.secret.access.key=1\n").unwrap();
     let rig = Rig::new(&format!(
@@ -69,7 +72,8 @@ fn s3_uploads_have_the_storage_class_and_rotated_credentials() {
 
 #[test]
 fn unknown_certificate_is_rejected_unless_the_check_is_off() {
-    let (mock, segment) = (Mock::with_tls("127.0.0.1"), Segment::new(0, 100_000, 1000));
+    let mock = Mock::with_tls("127.0.0.1");
+    let segment = Segment::new(0, 100_000, 1000);
     let settings = s3(mock.port).replace("http://", "https://");
     let rig = Rig::new(&settings);
     let _copy = rig.submit(segment.copy());
@@ -80,7 +84,9 @@ fn unknown_certificate_is_rejected_unless_the_check_is_off() {
 
 #[test]
 fn google_access_token_is_reloaded_from_its_file() {
-    let (mock, folder, segment) = (Mock::start(), Scratch::new(), Segment::new(0, 1000, 100));
+    let mock = Mock::start();
+    let folder = Scratch::new();
+    let segment = Segment::new(0, 1000, 100);
     let file = folder.0.join("credentials");
     fs::write(&file, r#"{"access_token":"first"}"#).unwrap();
     let rig = Rig::new(&format!(
@@ -101,8 +107,11 @@ fn google_access_token_is_reloaded_from_its_file() {
 
 #[test]
 fn google_service_account_file_is_reloaded() {
-    let (mock, folder, segment) = (Mock::start(), Scratch::new(), Segment::new(0, 1000, 100));
-    let (file, key) = (folder.0.join("credentials"), fs::read_to_string(data("private.pem")).unwrap());
+    let mock = Mock::start();
+    let folder = Scratch::new();
+    let segment = Segment::new(0, 1000, 100);
+    let file = folder.0.join("credentials");
+    let key = fs::read_to_string(data("private.pem")).unwrap();
     let write = |id: &str| {
         let json = serde_json::json!({
             "type": "service_account", "client_email": "e", "private_key_id": id, "private_key": key,
@@ -129,7 +138,8 @@ fn google_service_account_file_is_reloaded() {
 
 #[test]
 fn azure_deletion_in_a_missing_container_is_retried() {
-    let (mock, segment) = (Mock::start(), Segment::new(0, 1000, 100));
+    let mock = Mock::start();
+    let segment = Segment::new(0, 1000, 100);
     let rig = Rig::new(&format!(
         "{}.storage.azure.container.name=bucket\n.storage.azure.endpoint.url=http://127.0.0.1:{}\n\
          .storage.azure.sas.token=sv=1&sig={SECRET}",
@@ -145,7 +155,8 @@ fn azure_deletion_in_a_missing_container_is_retried() {
 
 #[test]
 fn s3_uploads_have_checksums_if_configured_or_once_the_bucket_demands_them() {
-    let (small, large) = (Segment::new(0, 1000, 100), Segment::new(0, 6 * MIB, 100_000));
+    let small = Segment::new(0, 1000, 100);
+    let large = Segment::new(0, 6 * MIB, 100_000);
     for (is_enabled, fault, count) in
         [(false, None, 0), (true, None, 7), (false, Some(Fault::Status(400, "InvalidRequest")), 7)]
     {

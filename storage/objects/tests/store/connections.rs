@@ -30,7 +30,8 @@ fn own_trust_store() -> Option<String> {
     if std::env::var_os("OWN_TRUST_STORE").is_some() {
         return std::env::var("SSL_CERT_FILE").ok();
     }
-    let (folder, test) = (Scratch::new(), std::thread::current());
+    let folder = Scratch::new();
+    let test = std::thread::current();
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["--exact", test.name().unwrap()]).env_remove("KAFKA_OPTS").env_remove("SSL_CERT_DIR");
     let done =
@@ -43,7 +44,8 @@ fn own_trust_store() -> Option<String> {
 #[test]
 fn trusted_self_signed_certificate_is_accepted_for_its_host_only() {
     let Some(trust_store) = own_trust_store() else { return };
-    let (mock, other) = (Mock::with_tls("127.0.0.1"), Mock::with_tls("other.example"));
+    let mock = Mock::with_tls("127.0.0.1");
+    let other = Mock::with_tls("other.example");
     std::fs::write(trust_store, format!("{}{}", mock.certificate, other.certificate)).unwrap();
     let segment = Segment::new(0, 1000, 100);
     for (right, wrong) in clouds(mock.port).into_iter().zip(clouds(other.port)) {
@@ -58,7 +60,8 @@ fn trusted_self_signed_certificate_is_accepted_for_its_host_only() {
 #[test]
 fn https_store_is_reached_through_a_tunnel_that_hides_the_proxy_password() {
     let Some(trust_store) = own_trust_store() else { return };
-    let (store, proxy) = (Mock::start(), Mock::with_tls("127.0.0.1"));
+    let store = Mock::start();
+    let proxy = Mock::with_tls("127.0.0.1");
     std::fs::write(trust_store, &proxy.certificate).unwrap();
     for settings in clouds(store.port) {
         proxy.state().requests.clear();
@@ -88,7 +91,8 @@ fn http_store_is_reached_through_the_proxy_with_its_whole_url() {
 #[test]
 fn s3_uses_http_proxy_unless_no_proxy_has_its_host() {
     for (exceptions, counts) in [("other.example", [0, 3]), ("other.example,127.0.0.1", [3, 0])] {
-        let (store, proxy) = (Mock::start(), Mock::start());
+        let store = Mock::start();
+        let proxy = Mock::start();
         let variables =
             format!("$HTTP_PROXY=http://me:{SECRET}@127.0.0.1:{}\n$NO_PROXY={exceptions}", proxy.port);
         Rig::new(&(s3(store.port) + &variables)).copy(&Segment::new(0, 1000, 100));
@@ -99,7 +103,9 @@ fn s3_uses_http_proxy_unless_no_proxy_has_its_host() {
 
 #[test]
 fn rejection_by_the_proxy_names_it_without_its_password() {
-    let (store, proxy, segment) = (Mock::start(), Mock::start(), Segment::new(0, 1000, 100));
+    let store = Mock::start();
+    let proxy = Mock::start();
+    let segment = Segment::new(0, 1000, 100);
     proxy.state().lasting_fault = Some(("", Fault::Status(407, "")));
     for (scheme, cause) in
         [("https://", "connecting to the proxy: tunnel error: proxy auth"), ("http://", "407")]

@@ -48,7 +48,8 @@ fn check(
 
 #[test]
 fn no_flipped_bit_of_a_plain_log_changes_or_skips_a_record() {
-    let (folder, segment) = (Scratch::new(), Segment::new(100, 250, 8));
+    let folder = Scratch::new();
+    let segment = Segment::new(100, 250, 8);
     assert_eq!(segment.stored.last, Offset(105));
     let rig = Rig::new(&local(&folder));
     rig.copy(&segment);
@@ -68,7 +69,8 @@ fn no_flipped_bit_of_a_plain_log_changes_or_skips_a_record() {
 
 #[test]
 fn batches_before_and_after_a_damaged_one_are_served() {
-    let (folder, segment) = (Scratch::new(), Segment::new(100, 250, 8));
+    let folder = Scratch::new();
+    let segment = Segment::new(100, 250, 8);
     let rig = Rig::new(&local(&folder));
     let stored = rig.copy(&segment);
     let mut log = segment.log.to_vec();
@@ -83,7 +85,8 @@ fn batches_before_and_after_a_damaged_one_are_served() {
 
 #[test]
 fn a_batch_that_was_corrupt_in_one_download_is_served_by_the_next_read() {
-    let (folder, segment) = (Scratch::new(), Segment::new(100, 250, 8));
+    let folder = Scratch::new();
+    let segment = Segment::new(100, 250, 8);
     let rig = Rig::new(&local(&folder));
     let stored = rig.copy(&segment);
     let mut log = segment.log.to_vec();
@@ -96,7 +99,8 @@ fn a_batch_that_was_corrupt_in_one_download_is_served_by_the_next_read() {
 
 #[test]
 fn corrupt_remote_offset_index_does_not_change_the_records_read() {
-    let (folder, segment) = (Scratch::new(), Segment::new(0, MIB + 1, 20_000));
+    let folder = Scratch::new();
+    let segment = Segment::new(0, MIB + 1, 20_000);
     let rig = Rig::new(&local(&folder));
     rig.copy(&segment);
     for position in [1, segment.positions[20], segment.log.len() - 5, segment.log.len(), u32::MAX as usize] {
@@ -136,7 +140,8 @@ fn damaged_manifest_or_chunk_gives_an_error_or_the_right_records() {
 
 #[test]
 fn short_object_in_a_bucket_is_corrupt() {
-    let (mock, segment) = (Mock::start(), Segment::new(0, 1000, 100));
+    let mock = Mock::start();
+    let segment = Segment::new(0, 1000, 100);
     let rig = Rig::new(&s3(mock.port));
     let stored = rig.copy(&segment);
     mock.state()
@@ -150,7 +155,8 @@ fn short_object_in_a_bucket_is_corrupt() {
 
 #[test]
 fn metadata_cannot_name_a_file_outside_the_folder() {
-    let (folder, segment) = (Scratch::new(), Segment::new(0, 1000, 100));
+    let folder = Scratch::new();
+    let segment = Segment::new(0, 1000, 100);
     fs::create_dir(folder.0.join("root")).unwrap();
     fs::write(folder.0.join("other.log"), "kept").unwrap();
     let rig = Rig::new(&format!("{}.storage.root={}/root", aiven_folder(&folder), folder.0.display()));
@@ -164,7 +170,8 @@ fn metadata_cannot_name_a_file_outside_the_folder() {
 
 #[test]
 fn wrong_time_index_does_not_change_the_result_of_a_search() {
-    let (folder, segment) = (Scratch::new(), Segment::new(0, MIB + 1, 20_000));
+    let folder = Scratch::new();
+    let segment = Segment::new(0, MIB + 1, 20_000);
     let rig = Rig::new(&local(&folder));
     let stored = rig.copy(&segment);
     // Claims that no record up to offset 41 is newer than 1001.
@@ -177,7 +184,8 @@ fn wrong_time_index_does_not_change_the_result_of_a_search() {
 
 #[test]
 fn metadata_that_reuses_a_segment_id_is_not_served_from_the_cache() {
-    let (folder, segment) = (Scratch::new(), Segment::new(0, 1000, 100));
+    let folder = Scratch::new();
+    let segment = Segment::new(0, 1000, 100);
     let rig = Rig::new(&aiven_folder(&folder));
     let stored = rig.copy(&segment);
     assert_eq!(rig.log_of(&stored), segment.log);
@@ -189,7 +197,8 @@ fn metadata_that_reuses_a_segment_id_is_not_served_from_the_cache() {
 
 #[test]
 fn metadata_with_an_overlong_key_sends_no_request() {
-    let (mock, segment) = (Mock::start(), Segment::new(0, 1000, 100));
+    let mock = Mock::start();
+    let segment = Segment::new(0, 1000, 100);
     let rig = Rig::new(&s3(mock.port));
     let stored = StoredSegment { topic: "ä".repeat(16_000).into(), ..segment.stored.clone() };
     assert_eq!(rig.records(read(&stored, Offset(0), 1)), Err(StoreError::Corrupt));

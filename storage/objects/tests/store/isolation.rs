@@ -15,7 +15,8 @@ const SETTINGS: &str = ".fetch.chunk.cache.size=8388608\n.storage.s3.api.call.ti
 
 fn copies(rig: &Rig, segment: &mut Segment, count: i32) -> Vec<StoredSegment> {
     let copy = |index| {
-        (segment.stored.partition, segment.stored.id) = (PartitionIndex(index), new_id());
+        segment.stored.partition = PartitionIndex(index);
+        segment.stored.id = new_id();
         rig.copy(segment)
     };
     (0..count).map(copy).collect()
@@ -28,7 +29,8 @@ fn call_briefly(rig: &Rig, request: StoreRequest, held_bytes: usize) -> StoreRes
 
 #[test]
 fn fetch_that_times_out_is_neither_pending_nor_charged_to_the_quota() {
-    let (mock, segment) = (Mock::start(), Segment::new(0, 100_000, 1000));
+    let mock = Mock::start();
+    let segment = Segment::new(0, 100_000, 1000);
     let rig = Rig::new(&(s3(mock.port) + "remote.log.manager.fetch.max.bytes.per.second=1"));
     let stored = rig.copy(&segment);
     let all = || read(&stored, Offset(0), MIB);
@@ -49,9 +51,11 @@ fn fetch_that_times_out_is_neither_pending_nor_charged_to_the_quota() {
 #[test]
 fn denied_or_hanging_objects_do_not_block_reads_of_other_segments_of_their_topic() {
     for fault in [Fault::Status(403, "InvalidObjectState"), Fault::Hang] {
-        let (mock, readable) = (Mock::start(), Segment::new(1000, MIB / 2, 20_000));
+        let mock = Mock::start();
+        let readable = Segment::new(1000, MIB / 2, 20_000);
         let rig = Rig::new(&(s3(mock.port) + SETTINGS));
-        let (old, stored) = (copies(&rig, &mut Segment::new(0, MIB, 20_000), 8), rig.copy(&readable));
+        let old = copies(&rig, &mut Segment::new(0, MIB, 20_000), 8);
+        let stored = rig.copy(&readable);
         mock.state().lasting_fault = Some(("bytes=0-1048575", fault));
         for segment in old.iter().cycle().take(1100) {
             drop(rig.submit(StoreRequest::Read(read(segment, Offset(0), 1))));
@@ -69,7 +73,8 @@ fn more_readers_than_the_cache_holds_take_turns_and_keep_their_manifests() {
 
 /// The second batch of each segment crosses a block boundary.
 fn replay(transform: &str) {
-    let (mock, mut segment) = (Mock::start(), Segment::new(0, MIB, 300_000));
+    let mock = Mock::start();
+    let mut segment = Segment::new(0, MIB, 300_000);
     let rig = Rig::new(&(s3(mock.port) + SETTINGS + transform));
     let all = copies(&rig, &mut segment, 16);
     mock.state().lasting_fault = Some((".log", Fault::Delay(200)));

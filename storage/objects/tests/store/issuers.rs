@@ -40,7 +40,9 @@ struct Setup {
 
 impl Setup {
     fn new(kind: Kind) -> Self {
-        let (store, issuer, folder) = (Mock::start(), Mock::start(), Scratch::new());
+        let store = Mock::start();
+        let issuer = Mock::start();
+        let folder = Scratch::new();
         let setup = Self { kind, store, issuer, folder, segment: Segment::new(0, 1000, 100) };
         // With the line feed that `echo` adds.
         fs::write(setup.folder.0.join("token"), "of-the-file\n").unwrap();
@@ -49,7 +51,8 @@ impl Setup {
     }
 
     fn settings(&self) -> String {
-        let (port, host) = (self.store.port, format!("127.0.0.1:{}", self.issuer.port));
+        let port = self.store.port;
+        let host = format!("127.0.0.1:{}", self.issuer.port);
         let file = self.folder.0.join("token").display().to_string();
         let s3 = s3(port) + ".storage.aws.access.key.id=\n.storage.aws.secret.access.key=\n";
         // AKS ends the authority with a slash.
@@ -210,7 +213,8 @@ fn expired_credentials_are_not_sent_and_requests_resume_with_the_issuer() {
     rig.call(setup.deletion()).unwrap();
     setup.issuer.state().lasting_fault = Some(("", Fault::Status(503, "ServiceUnavailable")));
     std::thread::sleep(Duration::from_secs(2));
-    let (before, deletion) = (setup.uses_count("first"), rig.submit(setup.deletion()));
+    let before = setup.uses_count("first");
+    let deletion = rig.submit(setup.deletion());
     rig.wait_for_log("request failed");
     fs::write(setup.folder.0.join("token"), "replaced").unwrap();
     setup.issue("second", 3600);
@@ -246,7 +250,8 @@ fn unusable_token_file_or_response_fails_only_the_request() {
 #[test]
 fn only_sts_and_token_endpoints_are_reached_through_the_proxy() {
     for kind in KINDS {
-        let (setup, proxy) = (Setup::new(kind), Mock::start());
+        let setup = Setup::new(kind);
+        let proxy = Mock::start();
         let document = setup.issuer.state().documents[2].1.clone();
         proxy.state().documents = vec![("x-www-form-urlencoded", document)];
         Rig::new(&(setup.settings() + &behind(&proxy))).copy(&setup.segment);

@@ -43,7 +43,8 @@ fn plugin_segments() -> [StoredSegment; 2] {
 
 /// The plugin's objects, with their data keys wrapped by the key pair of the tests.
 fn plugin_bucket() -> Scratch {
-    let (bucket, from) = (Scratch::new(), data("bucket").join(PLUGIN_FOLDER));
+    let bucket = Scratch::new();
+    let from = data("bucket").join(PLUGIN_FOLDER);
     let to = bucket.0.join(PLUGIN_FOLDER);
     fs::create_dir_all(&to).unwrap();
     for line in fs::read_to_string(data("rewrapped.txt")).unwrap().lines() {
@@ -127,7 +128,8 @@ fn every_zstd_frame_states_its_content_size() {
     use base64::Engine;
     use zstd::zstd_safe::{find_frame_compressed_size, get_frame_content_size};
 
-    let (bucket, segment) = (Scratch::new(), Segment::new(0, 600_000, 5000));
+    let bucket = Scratch::new();
+    let segment = Segment::new(0, 600_000, 5000);
     Rig::new(&(aiven_folder(&bucket) + COMPRESSED)).copy(&segment);
     let object = fs::read(bucket.file(".log")).unwrap();
     let mut rest = &object[..];
@@ -144,7 +146,8 @@ fn every_zstd_frame_states_its_content_size() {
 
 #[test]
 fn local_layout_has_kafkas_file_names() {
-    let (folder, mut segment) = (Scratch::new(), Segment::new(40, 1000, 100));
+    let folder = Scratch::new();
+    let mut segment = Segment::new(40, 1000, 100);
     segment.indexes[4] = Bytes::new();
     let rig = Rig::new(&local(&folder));
     let stored = rig.copy(&segment);
@@ -159,7 +162,8 @@ fn local_layout_has_kafkas_file_names() {
 #[test]
 fn segments_round_trip_on_a_folder() {
     let folder = Scratch::new();
-    let (small, medium) = (Segment::new(5, 1, 10), Segment::new(1000, 2 * MIB + 1, 9000));
+    let small = Segment::new(5, 1, 10);
+    let medium = Segment::new(1000, 2 * MIB + 1, 9000);
     Rig::new(&local(&folder)).round_trip(&Segment::new(77, 9 * MIB, 50_000));
     let folder = Scratch::new();
     for transform in [String::new(), COMPRESSED.to_owned(), encrypted(), encrypted() + COMPRESSED] {
@@ -174,7 +178,8 @@ fn segments_round_trip_on_a_folder() {
 
 #[test]
 fn old_key_pair_reads_after_encryption_is_switched_off() {
-    let (folder, segment) = (Scratch::new(), Segment::new(0, 1000, 100));
+    let folder = Scratch::new();
+    let segment = Segment::new(0, 1000, 100);
     let stored = Rig::new(&(aiven_folder(&folder) + &encrypted())).copy(&segment);
     let rig = Rig::new(&(aiven_folder(&folder) + &encrypted() + ".encryption.enabled=false"));
     assert_eq!(rig.log_of(&stored), segment.log);
@@ -204,7 +209,9 @@ fn audit_lists_missing_and_orphaned_objects() {
 /// Compaction before a topic was tiered can leave an empty segment, which still covers a range of offsets.
 #[test]
 fn empty_segment_round_trips() {
-    let (whole, mock, folders) = (Segment::new(100, 1, 1), Mock::start(), [(); 4].map(|()| Scratch::new()));
+    let whole = Segment::new(100, 1, 1);
+    let mock = Mock::start();
+    let folders = [(); 4].map(|()| Scratch::new());
     let [_, _, snapshot, epochs, _] = whole.indexes.clone();
     let indexes = [Bytes::new(), Bytes::new(), snapshot, epochs, Bytes::new()];
     let segment = Segment::of(StoredSegment { size_bytes: 0, ..whole.stored.clone() }, Bytes::new(), indexes);
@@ -239,7 +246,8 @@ fn empty_segment_round_trips() {
 
 #[test]
 fn audit_leaves_out_the_files_of_other_clusters_and_programs() {
-    let (folder, segment) = (Scratch::new(), Segment::new(0, 1000, 100));
+    let folder = Scratch::new();
+    let segment = Segment::new(0, 1000, 100);
     let with_prefix = |prefix| Rig::new(&format!("{}.key.prefix={prefix}", aiven_folder(&folder)));
     let rigs = [with_prefix(""), with_prefix("a/"), with_prefix("a/b/"), Rig::new(&local(&folder))];
     for rig in &rigs {

@@ -72,8 +72,8 @@ impl Mock {
 
     /// With a self-signed certificate that says it is a CA, as `openssl req -x509` writes it.
     pub fn with_tls(host: &str) -> Self {
-        let (key, mut params) =
-            (KeyPair::generate().unwrap(), CertificateParams::new([host.into()]).unwrap());
+        let key = KeyPair::generate().unwrap();
+        let mut params = CertificateParams::new([host.into()]).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let der = params.self_signed(&key).unwrap().der().clone();
         let certificate =
@@ -97,7 +97,8 @@ impl Mock {
         let state = Arc::clone(&mock.state);
         std::thread::spawn(move || {
             for socket in listener.incoming().flatten() {
-                let (state, tls) = (Arc::clone(&state), tls.clone());
+                let state = Arc::clone(&state);
+                let tls = tls.clone();
                 let _ = socket.set_nodelay(true);
                 std::thread::spawn(move || match tls {
                     Some(tls) => accept_tunnel(&socket, &state).and_then(|()| {
@@ -217,7 +218,8 @@ impl State {
             return ok(document.as_str());
         }
         let mut words = head.split(' ');
-        let (method, (key, query)) = (words.next().unwrap(), target(words.next().unwrap()));
+        let method = words.next().unwrap();
+        let (key, query) = target(words.next().unwrap());
         let is_azure = header(head, "x-ms-version").is_some();
         let part = query.get("partNumber").or(query.get("blockid"));
         let comp = query.get("comp").map(String::as_str);
@@ -262,7 +264,8 @@ impl State {
         else {
             return ok(object.clone());
         };
-        let (first, len) = (first.parse::<usize>().unwrap(), object.len());
+        let first = first.parse::<usize>().unwrap();
+        let len = object.len();
         if first >= len {
             return error(416, "InvalidRange");
         }

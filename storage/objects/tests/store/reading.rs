@@ -12,7 +12,8 @@ use crate::rig::{DEADLINE, MIB, Rig, Scratch, Segment, local, read, s3, wait_unt
 
 #[test]
 fn concurrent_remote_reads_share_one_get_that_fills_the_cache_even_after_they_time_out() {
-    let (mock, segment) = (Mock::start(), Segment::new(0, 100_000, 1000));
+    let mock = Mock::start();
+    let segment = Segment::new(0, 100_000, 1000);
     let rig = Rig::new(&s3(mock.port));
     let stored = rig.copy(&segment);
     mock.state().is_paused = true;
@@ -51,7 +52,8 @@ fn sequential_reader_gets_read_ahead_into_the_next_segment() {
     let rig = Rig::new(&s3(mock.port));
     let first = Segment::new(0, 5 * MIB / 2, 20_000);
     let second = Segment::new(first.stored.last.0 + 1, MIB / 2, 20_000);
-    let (stored, following) = (rig.copy(&first), vec![rig.copy(&second)]);
+    let stored = rig.copy(&first);
+    let following = vec![rig.copy(&second)];
     let read_at =
         |offset| rig.records(SegmentRead { following: following.clone(), ..read(&stored, offset, 100_000) });
     let (_, next) = read_at(Offset(0)).unwrap();
@@ -71,7 +73,8 @@ fn sequential_reader_gets_read_ahead_into_the_next_segment() {
 
 /// Reads from offset 0 up to `end`, and returns the bytes and the error that stopped it.
 fn catch_up(rig: &Rig, stored: &StoredSegment, end: Offset) -> (Vec<u8>, Option<StoreError>) {
-    let (mut log, mut offset) = (Vec::new(), Offset(0));
+    let mut log = Vec::new();
+    let mut offset = Offset(0);
     while offset < end {
         match rig.records(SegmentRead { end, ..read(stored, offset, 300_000) }) {
             Ok((batches, next)) => {
@@ -87,7 +90,8 @@ fn catch_up(rig: &Rig, stored: &StoredSegment, end: Offset) -> (Vec<u8>, Option<
 
 #[test]
 fn sequential_reader_of_a_folder_loads_only_what_it_gets_and_stops_at_its_end_offset() {
-    let (folder, segment) = (Scratch::new(), Segment::new(0, 8 * MIB, 5_000));
+    let folder = Scratch::new();
+    let segment = Segment::new(0, 8 * MIB, 5_000);
     let rig = Rig::new(&local(&folder));
     let stored = rig.copy(&segment);
     let mut offset = Offset(0);
@@ -105,7 +109,8 @@ fn sequential_reader_of_a_folder_crosses_gaps_and_large_batches_but_no_corrupt_b
     for value_size in [5_000, 400_000] {
         let whole = Segment::new(0, 4 * MIB, value_size);
         let middle = Offset(whole.stored.last.0 / 4 * 2);
-        let (start, size) = (whole.position_of(middle), whole.batch_of(middle).0.len());
+        let start = whole.position_of(middle);
+        let size = whole.batch_of(middle).0.len();
         let with_gap = [&whole.log[..start], &whole.log[start + size..]].concat();
         let mut cases = vec![(with_gap.clone(), with_gap.len(), None)];
         // The base offset, the length and the records.
@@ -126,12 +131,17 @@ fn sequential_reader_of_a_folder_crosses_gaps_and_large_batches_but_no_corrupt_b
 
 #[test]
 fn many_readers_stay_within_the_cache() {
-    let (folder, segment) = (Scratch::new(), Segment::new(0, 12 * MIB, 100_000));
+    let folder = Scratch::new();
+    let segment = Segment::new(0, 12 * MIB, 100_000);
     let rig = Rig::new(&(local(&folder) + ".fetch.chunk.cache.size=8388608"));
-    let (stored, metrics) = (rig.copy(&segment), rig.store.metrics());
+    let stored = rig.copy(&segment);
+    let metrics = rig.store.metrics();
     std::thread::scope(|scope| {
         for start in (0..stored.last.0).step_by(10) {
-            let (rig, segment, stored, metrics) = (&rig, &segment, &stored, &metrics);
+            let rig = &rig;
+            let segment = &segment;
+            let stored = &stored;
+            let metrics = &metrics;
             scope.spawn(move || {
                 let mut offset = Offset(start);
                 while offset <= stored.last {
@@ -147,7 +157,8 @@ fn many_readers_stay_within_the_cache() {
 
 #[test]
 fn read_stops_at_its_end_offset_and_crosses_gaps() {
-    let (folder, whole) = (Scratch::new(), Segment::new(100, 400, 8));
+    let folder = Scratch::new();
+    let whole = Segment::new(100, 400, 8);
     let rig = Rig::new(&local(&folder));
     // Of the offsets 100-109, compaction has kept only 102-103 and 106-107.
     let kept = [102, 106].map(|offset| whole.batch_of(Offset(offset)).0);
@@ -167,7 +178,8 @@ fn read_stops_at_its_end_offset_and_crosses_gaps() {
 
 #[test]
 fn fetch_quota_rejects_reads_until_it_is_raised() {
-    let (folder, segment) = (Scratch::new(), Segment::new(0, 100_000, 1000));
+    let folder = Scratch::new();
+    let segment = Segment::new(0, 100_000, 1000);
     let rig = Rig::new(&(local(&folder) + "remote.log.manager.fetch.max.bytes.per.second=1"));
     let stored = rig.copy(&segment);
     let fetch = || rig.records(read(&stored, Offset(0), MIB)).map(|(batches, _)| batches.len());
@@ -183,7 +195,8 @@ fn fetch_quota_rejects_reads_until_it_is_raised() {
 
 #[test]
 fn read_returns_its_records_without_waiting_for_a_later_block() {
-    let (mock, segment) = (Mock::start(), Segment::new(0, 2 * MIB, 20_000));
+    let mock = Mock::start();
+    let segment = Segment::new(0, 2 * MIB, 20_000);
     let rig = Rig::new(&(s3(mock.port) + ".storage.s3.api.call.attempt.timeout=1000000"));
     let stored = rig.copy(&segment);
     mock.state().lasting_fault = Some(("bytes=1048576-", Fault::Hang));
@@ -194,7 +207,8 @@ fn read_returns_its_records_without_waiting_for_a_later_block() {
 
 #[test]
 fn unsent_fetch_responses_pin_only_a_bounded_part_of_the_chunk_cache() {
-    let (folder, segment) = (Scratch::new(), Segment::new(0, MIB, 20_000));
+    let folder = Scratch::new();
+    let segment = Segment::new(0, MIB, 20_000);
     let rig = Rig::new(&(local(&folder) + ".fetch.chunk.cache.size=16777216"));
     let stored = rig.copy(&segment);
     let respond = || rig.records(read(&stored, Offset(0), MIB / 4)).unwrap().0;

@@ -38,7 +38,8 @@ fn audit_does_not_take_the_404_of_an_ingress_for_a_missing_object() {
 
 #[test]
 fn topic_that_is_named_like_an_error_code_is_copied_in_parts() {
-    let (mock, mut segment) = (Mock::start(), Segment::new(0, 9 * MIB, 100_000));
+    let mock = Mock::start();
+    let mut segment = Segment::new(0, 9 * MIB, 100_000);
     segment.stored.topic = "InternalErrors.SlowDown.NoSuchKey".into();
     for settings in clouds(mock.port) {
         let rig = Rig::new(&settings);
@@ -49,7 +50,8 @@ fn topic_that_is_named_like_an_error_code_is_copied_in_parts() {
 
 #[test]
 fn completion_that_fails_after_status_200_is_retried() {
-    let (mock, segment) = (Mock::start(), Segment::new(0, 6 * MIB, 100_000));
+    let mock = Mock::start();
+    let segment = Segment::new(0, 6 * MIB, 100_000);
     let rig = Rig::new(&s3(mock.port));
     let error = format!("\n<Error><Code>InternalError</Code><ETag>{SECRET}</ETag></Error>").leak();
     mock.state().faults = [None, None, None, Some(Fault::Body(error)), Some(Fault::Body("<html/>"))].into();
@@ -60,7 +62,8 @@ fn completion_that_fails_after_status_200_is_retried() {
 
 #[test]
 fn response_with_an_absurd_length_range_or_index_is_a_failed_request() {
-    let (mock, segment) = (Mock::start(), Segment::new(0, 1000, 100));
+    let mock = Mock::start();
+    let segment = Segment::new(0, 1000, 100);
     let [s3, _, azure] = clouds(mock.port).map(|settings| Rig::new(&settings));
     let stored = s3.copy(&segment);
 

@@ -60,7 +60,8 @@ impl Scratch {
 
     /// The files below it, sorted.
     pub fn files(&self) -> Vec<String> {
-        let (mut files, mut folders) = (Vec::new(), vec![self.0.clone()]);
+        let mut files = Vec::new();
+        let mut folders = vec![self.0.clone()];
         while let Some(folder) = folders.pop() {
             for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
                 match path.is_dir() {
@@ -317,7 +318,8 @@ pub const KINDS: [IndexKind; 5] = [
 ];
 
 pub fn read(segment: &StoredSegment, offset: Offset, bytes_max: usize) -> SegmentRead {
-    let (segment, bytes_max) = (segment.clone(), bytes_max as u32);
+    let segment = segment.clone();
+    let bytes_max = bytes_max as u32;
     SegmentRead { segment, offset, end: Offset(i64::MAX), bytes_max, following: Vec::new() }
 }
 
@@ -339,9 +341,14 @@ pub struct Segment {
 impl Segment {
     /// Builds a segment of at least `size` bytes. A quarter of each record value is compressible.
     pub fn new(base: i64, size: usize, value_size: usize) -> Self {
-        let (base, mut rng) = (Offset(base), Rng::new(base as u64));
-        let (mut log, mut positions, mut offsets, mut times) = (Vec::new(), vec![0], Vec::new(), Vec::new());
-        let (mut next, mut value) = (base, vec![b' '; value_size]);
+        let mut rng = Rng::new(base as u64);
+        let base = Offset(base);
+        let mut log = Vec::new();
+        let mut positions = vec![0];
+        let mut offsets = Vec::new();
+        let mut times = Vec::new();
+        let mut next = base;
+        let mut value = vec![b' '; value_size];
         while log.len() < size {
             let mut batch = BatchBuilder::new(next).leader_epoch(LeaderEpoch(3));
             for _ in 0..RECORDS_PER_BATCH {

@@ -14,7 +14,8 @@ fn plain_compressed_and_encrypted_segments_round_trip_with_multipart_uploads() {
     let Some(server) = SeaweedFs::start(SECRET) else { return };
     // The large segment takes two 5 MiB upload parts and a shorter last part, or one part fewer if it is
     // compressed.
-    let (small, large) = (Segment::new(0, 1000, 100), Segment::new(500, 11 * MIB, 50_000));
+    let small = Segment::new(0, 1000, 100);
+    let large = Segment::new(500, 11 * MIB, 50_000);
     for transform in [String::new(), COMPRESSED.to_owned(), encrypted() + CHECKSUMS, encrypted() + COMPRESSED]
     {
         let rig = Rig::new(&(s3(server.port()) + LONG_ATTEMPTS + &transform + ".key.prefix=cluster one/"));

@@ -39,7 +39,8 @@ fn every_request_is_retried_after_every_fault() {
 
 #[test]
 fn response_that_is_cut_or_never_comes_is_retried() {
-    let (mock, segment) = (Mock::start(), Segment::new(0, 1000, 100));
+    let mock = Mock::start();
+    let segment = Segment::new(0, 1000, 100);
     let stored = Rig::new(&s3(mock.port)).copy(&segment);
     let rig = Rig::new(&(s3(mock.port) + ".storage.s3.api.call.attempt.timeout=1000"));
     mock.state().faults = [Some(Fault::Hang), None, Some(Fault::CutBody)].into();
@@ -49,7 +50,8 @@ fn response_that_is_cut_or_never_comes_is_retried() {
 
 #[test]
 fn denied_access_is_logged_without_secrets_and_never_passes_for_a_deletion() {
-    let (mock, segment) = (Mock::start(), Segment::new(0, 1000, 100));
+    let mock = Mock::start();
+    let segment = Segment::new(0, 1000, 100);
     let secrets = format!(".storage.aws.session.token={SECRET}\n.key.prefix=hidden/\n.key.prefix.mask=true");
     let rig = Rig::new(&(s3(mock.port) + IMPATIENT + &secrets));
     mock.state().lasting_fault = Some(("", Fault::Status(403, "AccessDenied")));
@@ -69,7 +71,8 @@ fn denied_access_is_logged_without_secrets_and_never_passes_for_a_deletion() {
 
 #[test]
 fn parts_are_retried_and_a_failed_upload_is_aborted() {
-    let (mock, segment) = (Mock::start(), Segment::new(0, 6 * MIB, 100_000));
+    let mock = Mock::start();
+    let segment = Segment::new(0, 6 * MIB, 100_000);
     let rig = Rig::new(&s3(mock.port));
     mock.state().faults = [None, Some(Fault::Status(500, "InternalError")), Some(Fault::LoseResponse)].into();
     assert!(rig.log_of(&rig.copy(&segment)) == segment.log);
@@ -83,7 +86,8 @@ fn parts_are_retried_and_a_failed_upload_is_aborted() {
 
 #[test]
 fn throttled_segment_copy_is_cancelled_by_deletion_and_resumed_by_a_higher_quota() {
-    let (mock, segment) = (Mock::start(), Segment::new(0, 2 * MIB, 100_000));
+    let mock = Mock::start();
+    let segment = Segment::new(0, 2 * MIB, 100_000);
     let rig = Rig::new(&(s3(mock.port) + "remote.log.manager.copy.max.bytes.per.second=1"));
     let throttled_ms = || rig.store.metrics().copy_throttle_ms.load(Relaxed);
     let copy = rig.submit(segment.copy());
@@ -92,7 +96,8 @@ fn throttled_segment_copy_is_cancelled_by_deletion_and_resumed_by_a_higher_quota
     assert_eq!(copy.recv_timeout(DEADLINE), Ok(Err(StoreError::Abandoned)));
     assert!(mock.state().objects.is_empty());
 
-    let (before, copy) = (throttled_ms(), rig.submit(segment.copy()));
+    let before = throttled_ms();
+    let copy = rig.submit(segment.copy());
     wait_until("the copy is throttled", || throttled_ms() > before);
     rig.store.set_limits(Limits {
         copy_bytes_per_second: 1 << 30,
@@ -110,7 +115,8 @@ fn a_segment_copy_is_not_overtaken_by_later_ones_under_the_copy_quota() {
     rig.copy(&segments[0]);
     let throttled_ms = || rig.store.metrics().copy_throttle_ms.load(Relaxed);
     let copies = Vec::from_iter(segments[1..].iter().map(|segment| {
-        let (before, copy) = (throttled_ms(), rig.submit(segment.copy()));
+        let before = throttled_ms();
+        let copy = rig.submit(segment.copy());
         wait_until("the copy is throttled", || throttled_ms() > before + 200);
         copy
     }));
@@ -131,7 +137,8 @@ fn a_segment_copy_is_not_overtaken_by_later_ones_under_the_copy_quota() {
 
 #[test]
 fn copy_charges_each_byte_of_its_log_to_the_local_disk() {
-    let (folder, segment) = (Scratch::new(), Segment::new(0, 3 << 19, 20_000));
+    let folder = Scratch::new();
+    let segment = Segment::new(0, 3 << 19, 20_000);
     let rig = Rig::new(&local(&folder));
     rig.copy(&segment);
     assert_eq!(*rig.charged_bytes.lock().unwrap(), segment.log.len() as u64);
@@ -139,7 +146,8 @@ fn copy_charges_each_byte_of_its_log_to_the_local_disk() {
 
 #[test]
 fn deletion_waits_for_the_upload_in_flight() {
-    let (mock, segment) = (Mock::start(), Segment::new(0, 1000, 100));
+    let mock = Mock::start();
+    let segment = Segment::new(0, 1000, 100);
     let rig = Rig::new(&s3(mock.port));
     mock.state().is_paused = true;
     let _copy = rig.submit(segment.copy());
@@ -153,7 +161,8 @@ fn deletion_waits_for_the_upload_in_flight() {
 
 #[test]
 fn local_file_that_is_short_or_gone_abandons_the_copy() {
-    let (folder, segment) = (Scratch::new(), Segment::new(0, 1000, 100));
+    let folder = Scratch::new();
+    let segment = Segment::new(0, 1000, 100);
     let rig = Rig::new(&aiven_folder(&folder));
     fs::remove_file(segment.folder.0.join("snapshot")).unwrap();
     assert_eq!(rig.call(segment.copy()), Err(StoreError::Abandoned));
@@ -164,7 +173,9 @@ fn local_file_that_is_short_or_gone_abandons_the_copy() {
 
 #[test]
 fn folder_that_is_not_mounted_is_waited_for() {
-    let (folder, aside, segment) = (Scratch::new(), Scratch::new(), Segment::new(0, 1000, 100));
+    let folder = Scratch::new();
+    let aside = Scratch::new();
+    let segment = Segment::new(0, 1000, 100);
     let rig = Rig::new(&aiven_folder(&folder));
     let stored = rig.copy(&segment);
     fs::rename(&folder.0, &aside.0).unwrap();
@@ -177,7 +188,8 @@ fn folder_that_is_not_mounted_is_waited_for() {
 
 #[test]
 fn upload_whose_completion_loses_its_response_is_not_repeated() {
-    let (mock, segment) = (Mock::start(), Segment::new(0, 6 * MIB, 100_000));
+    let mock = Mock::start();
+    let segment = Segment::new(0, 6 * MIB, 100_000);
     let rig = Rig::new(&s3(mock.port));
     mock.state().faults = [None, None, None, Some(Fault::LoseResponse)].into();
     assert!(rig.log_of(&rig.copy(&segment)) == segment.log);
@@ -186,7 +198,8 @@ fn upload_whose_completion_loses_its_response_is_not_repeated() {
 
 #[test]
 fn overlong_upload_id_is_a_failed_request() {
-    let (mock, segment) = (Mock::start(), Segment::new(0, 6 * MIB, 100_000));
+    let mock = Mock::start();
+    let segment = Segment::new(0, 6 * MIB, 100_000);
     let rig = Rig::new(&s3(mock.port));
     let body = format!("<Result><UploadId>{}</UploadId></Result>", "x".repeat(70_000));
     mock.state().faults = [Some(Fault::Body(body.leak()))].into();
@@ -195,7 +208,9 @@ fn overlong_upload_id_is_a_failed_request() {
 
 #[test]
 fn throttled_copy_with_huge_parts_leaves_memory_for_reads() {
-    let (mock, small, large) = (Mock::start(), Segment::new(0, 1000, 100), Segment::new(0, 9 * MIB, 100_000));
+    let mock = Mock::start();
+    let small = Segment::new(0, 1000, 100);
+    let large = Segment::new(0, 9 * MIB, 100_000);
     let stored = Rig::new(&s3(mock.port)).copy(&small);
     let settings = ".fetch.chunk.cache.size=8388608\n.storage.s3.multipart.upload.part.size=2000000000\n\
                     remote.log.manager.copy.max.bytes.per.second=1";
@@ -214,7 +229,8 @@ fn throttled_copy_with_huge_parts_leaves_memory_for_reads() {
 
 #[test]
 fn segment_whose_folder_name_is_too_long_can_be_deleted() {
-    let (folder, mut segment) = (Scratch::new(), Segment::new(0, 1000, 100));
+    let folder = Scratch::new();
+    let mut segment = Segment::new(0, 1000, 100);
     segment.stored.topic = "t".repeat(249).into();
     let deletion = StoreRequest::Delete(segment.stored.clone());
     assert_eq!(Rig::new(&local(&folder)).call(deletion), Ok(StoreResponse::Deleted));

@@ -254,7 +254,8 @@ impl Filter {
                     true => Decision::Stays(true),
                     false => retention.decide(offset, record.key, has_value, horizon, is_mapped),
                 };
-                (*slot, count) = ((offset, has_value, decision), count + 1);
+                *slot = (offset, has_value, decision);
+                count = count + 1;
             }
             retention.keys.prefetch(group[..count].iter().filter_map(|(.., decision)| match decision {
                 Decision::IfNewest(hash) => Some(*hash),
@@ -312,7 +313,8 @@ impl Filter {
         };
         let delta = |offset: Offset| i32::try_from(offset.0 - first.0).map_err(|_| Fault::Unreadable);
         let mut builder = BatchBuilder::new(first).last_offset_delta(delta(last.max(first))?);
-        let (mut has_tombstone, mut is_whole) = (false, true);
+        let mut has_tombstone = false;
+        let mut is_whole = true;
         let kept = |offset, key, has_value| {
             retention.stays(offset, retention.decide(offset, key, has_value, None, false))
         };

@@ -121,7 +121,9 @@ impl Keys {
     /// Empties the table and frees its memory.
     pub fn clear(&mut self) {
         self.slots = vec![[0; 3]];
-        (self.count, self.count_max, self.slots_count_max) = (0, 0, 1);
+        self.count = 0;
+        self.count_max = 0;
+        self.slots_count_max = 1;
         self.superseded.disable();
     }
 
@@ -188,7 +190,8 @@ impl Superseded {
     }
 
     fn disable(&mut self) {
-        (self.words, self.words_count_max) = (Vec::new(), 0);
+        self.words = Vec::new();
+        self.words_count_max = 0;
     }
 
     fn bit_of(&self, offset: Offset) -> Option<(usize, u64)> {

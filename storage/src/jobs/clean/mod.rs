@@ -225,7 +225,8 @@ impl Cleaning {
                     return Ok(());
                 }
             }
-            (self.at, self.position) = (self.at + 1, 0);
+            self.at = self.at + 1;
+            self.position = 0;
         }
         if !is_full {
             *last_read = Offset(plan.end.0 - 1);
@@ -236,7 +237,8 @@ impl Cleaning {
         self.groups = Some(groups(plan, count));
         let first = plan.sources.first().map_or(plan.end, |source| source.id.base);
         *transactions = Transactions::new(&plan.aborted, first);
-        (self.at, self.position) = (0, 0);
+        self.at = 0;
+        self.position = 0;
         Ok(())
     }
 
@@ -299,8 +301,10 @@ impl Cleaning {
     ) -> Result<(), CleanError> {
         self.at = group.start;
         let free_bytes = disk.space(&self.plan.dir)?.free_bytes;
-        let (sources, needed_bytes) = (&self.plan.sources[group.clone()], measured.disk_bytes());
-        let (base, fits) = (sources[0].id.base, needed_bytes <= free_bytes);
+        let sources = &self.plan.sources[group.clone()];
+        let needed_bytes = measured.disk_bytes();
+        let base = sources[0].id.base;
+        let fits = needed_bytes <= free_bytes;
         let frees_space = needed_bytes < sources.iter().map(|source| u64::from(source.size)).sum();
         if fits || frees_space {
             let copy = Copy::begin(disk, &self.plan.dir, base, self.plan.index_interval_bytes)?;
@@ -344,7 +348,8 @@ impl Cleaning {
                 continue;
             };
             let mut walk = Walk::new(&*file, self.position, u64::from(source.size));
-            let (begun, size) = (self.moved, copy.size());
+            let begun = self.moved;
+            let size = copy.size();
             while let Some((position, header, bytes)) = next_batch(&mut walk, plan, self.at)? {
                 let txn_status = transactions.take(&header, header.info(bytes).marker);
                 if let TxnStatus::Ends(Some(txn)) = txn_status {
@@ -390,7 +395,8 @@ impl Cleaning {
                     return Ok(false);
                 }
             }
-            (self.at, self.position) = (self.at + 1, 0);
+            self.at = self.at + 1;
+            self.position = 0;
         }
         Ok(true)
     }
@@ -457,7 +463,9 @@ fn batch_retention(plan: &CleanPlan, header: &Header, bytes: &[u8], txn_status: 
 /// Groups the first `count` sources into output segments, so that small segments do not accumulate.
 fn groups(plan: &CleanPlan, count: usize) -> VecDeque<Range<usize>> {
     let mut groups: VecDeque<Range<usize>> = VecDeque::new();
-    let (mut size, mut index_bytes, mut time_bytes) = (0, 0, 0);
+    let mut size = 0;
+    let mut index_bytes = 0;
+    let mut time_bytes = 0;
     for (at, source) in plan.sources[..count].iter().enumerate() {
         let own = (u64::from(source.size), source.index_entries * 8, source.time_entries * 12);
         let end = plan.sources.get(at + 1).map_or(plan.end, |next| next.id.base);
@@ -472,7 +480,9 @@ fn groups(plan: &CleanPlan, count: usize) -> VecDeque<Range<usize>> {
         match groups.back_mut().filter(|_| fits) {
             Some(group) => {
                 group.end = at + 1;
-                (size, index_bytes, time_bytes) = (size + own.0, index_bytes + own.1, time_bytes + own.2);
+                size = size + own.0;
+                index_bytes = index_bytes + own.1;
+                time_bytes = time_bytes + own.2;
             }
             None => {
                 groups.push_back(at..at + 1);

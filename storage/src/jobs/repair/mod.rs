@@ -97,7 +97,8 @@ impl Repair {
     /// Takes the next batches, which the caller has checked. `is_last` says that no more follow.
     pub fn put(&mut self, batches: Bytes, is_last: bool) {
         assert!(self.batches.is_empty(), "the previous batches are written first");
-        (self.batches, self.is_ending) = (batches, is_last);
+        self.batches = batches;
+        self.is_ending = is_last;
     }
 
     /// The replica that supplies the whole log has lost its offsets below `end` too.
@@ -121,7 +122,8 @@ impl Repair {
             let spare_bytes = if self.plan.kept.is_some() { needed_bytes } else { space.total_bytes / 16 };
             // All must fit before a copy begins. It could be discarded halfway, again and again, and a
             // restart would take the rest for a hole in the middle.
-            let (fifth, is_first) = (space.total_bytes / 5, self.output.is_none());
+            let fifth = space.total_bytes / 5;
+            let is_first = self.output.is_none();
             let expected = |bytes: u64| bytes.max(fifth.min(self.plan.config.segment_bytes.into()));
             let freed = self.plan.freed_bytes.map(|it| if is_first { expected(it) } else { 0 });
             let freed_bytes = freed.map_or(0, |bytes| fifth + bytes.min(space.total_bytes / 2));
@@ -165,12 +167,14 @@ impl Repair {
     }
 
     fn write(&mut self, disk: &dyn Disk, output: &mut Output) -> Result<Progress, CleanError> {
-        let (hole, upto) = (self.plan.hole, self.moved + STEP_BYTES);
+        let hole = self.plan.hole;
+        let upto = self.moved + STEP_BYTES;
         if self.phase == Phase::Before {
             if !self.copy_own(disk, output, hole.position, upto)? {
                 return Ok(Progress::More);
             }
-            (self.phase, self.next) = (Phase::Inside, self.next.max(self.plan.offsets.start));
+            self.phase = Phase::Inside;
+            self.next = self.next.max(self.plan.offsets.start);
         }
         if self.phase == Phase::Inside {
             if self.next < self.lost_end {
@@ -185,7 +189,8 @@ impl Repair {
             // The next repair of a full segment inserts another one.
             let position_end = if is_full { hole.position } else { hole.position_end };
             self.leave_gap(disk, output, self.plan.offsets.end, position_end)?;
-            (self.phase, self.position) = (Phase::After, hole.position_end);
+            self.phase = Phase::After;
+            self.position = hole.position_end;
         }
         if !self.copy_own(disk, output, u32::MAX, upto)? {
             return Ok(Progress::More);
@@ -239,7 +244,8 @@ impl Repair {
     /// Writes the other replicas' batches. A segment ends the repair at an offset gap, unless the log's own
     /// batches follow, and when it is full. Returns whether it is.
     fn put_batches(&mut self, disk: &dyn Disk, output: &mut Output) -> Result<bool, CleanError> {
-        let (hole, batches) = (self.plan.hole, std::mem::take(&mut self.batches));
+        let hole = self.plan.hole;
+        let batches = std::mem::take(&mut self.batches);
         let is_last = self.plan.kept.as_ref().is_none_or(|kept| hole.position_end >= kept.size);
         let mut rest = &batches[..];
         while let Ok(header) = Header::parse(rest) {
@@ -334,7 +340,8 @@ impl Repair {
                 self.moved += 2 * read as u64;
             }
         }
-        let (segment, position_end) = (output.copy.base(), output.copy.size() as u32);
+        let segment = output.copy.base();
+        let position_end = output.copy.size() as u32;
         let Range { start: from, end } = offsets;
         self.refilled.holes.push(Hole { from, end, segment, position, position_end });
         Ok(())
@@ -368,7 +375,8 @@ pub fn compacted_end(
 ) -> io::Result<Option<Offset>> {
     let pass =
         |from| source.holes.iter().fold(from, |from, it| if it.contains(from) { it.end } else { from });
-    let (mut next, mut found) = (source.id.base, None);
+    let mut next = source.id.base;
+    let mut found = None;
     let Source { size, holes, .. } = source;
     let corrupt = walk_headers(disk, dir, next..end, *size, holes, Crc::Never, |_, header, _| {
         if header.is_compacted() {

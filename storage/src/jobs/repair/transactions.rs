@@ -105,7 +105,8 @@ impl Replay {
     ) -> io::Result<()> {
         self.apply_lost(at);
         let is_complete = self.unread.iter().all(|it| it.start >= at);
-        let (from, expiration) = (plan.offsets.start, (plan.now, plan.config.producer_expiration_ms));
+        let from = plan.offsets.start;
+        let expiration = (plan.now, plan.config.producer_expiration_ms);
         let mut corrections = Vec::new();
         let stored = load(disk, plan, at)?;
         out.lacks_snapshot = stored.is_none();
@@ -202,7 +203,8 @@ pub(super) fn rename_snapshots(
     to: &str,
 ) -> io::Result<()> {
     for &at in &refilled.snapshots {
-        let (from, to) = (snapshot_path(plan, at, from), snapshot_path(plan, at, to));
+        let from = snapshot_path(plan, at, from);
+        let to = snapshot_path(plan, at, to);
         ignore_missing(rename_with_reserve(disk, &from, &to))?;
     }
     disk.sync_dir(&plan.dir)

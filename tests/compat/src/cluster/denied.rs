@@ -44,7 +44,8 @@ impl DeniedClients {
         let read = |name| std::fs::read_to_string(data(name)).expect("it is in the repository");
         let store = cluster[1].folder().file("other.pem", &(read("client.key") + &read("ordinary-good.crt")));
         let other = tls("ca.crt", store.to_str());
-        let (is_over, mut clients) = (Arc::new(AtomicBool::new(false)), Vec::new());
+        let is_over = Arc::new(AtomicBool::new(false));
+        let mut clients = Vec::new();
         let authenticated: Attempt = |_| Ok(Some("it was authenticated".into()));
         for id in cluster.ids() {
             let node = &cluster[id];
@@ -63,7 +64,8 @@ impl DeniedClients {
             ];
             for (kind, address, properties, attempt) in kinds {
                 let rejections = Arc::new(AtomicU64::new(0));
-                let (counted, is_over) = (Arc::clone(&rejections), Arc::clone(&is_over));
+                let counted = Arc::clone(&rejections);
+                let is_over = Arc::clone(&is_over);
                 let thread = std::thread::spawn(move || {
                     keep_trying(address, &properties, attempt, &counted, &is_over)
                 });

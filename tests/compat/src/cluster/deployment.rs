@@ -76,7 +76,8 @@ impl Deployment {
         let spare = deployment.with_role(BROKER).nth(3);
         deployment.cluster.ids().filter(|id| Some(*id) != spare).for_each(|id| deployment.start(id));
         deployment.settle();
-        let (mut brokers, mut env) = (deployment.cluster.brokers(), Vec::new());
+        let mut brokers = deployment.cluster.brokers();
+        let mut env = Vec::new();
         if is_secured {
             (brokers, env) = security::add_users(&deployment.cluster);
             deployment.denied = Some(DeniedClients::start(&deployment.cluster));

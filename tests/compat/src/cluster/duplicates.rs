@@ -139,7 +139,8 @@ pub fn run() -> u32 {
     // The clusters mostly wait, and side by side they meet the same load on the machine.
     let (kafka, ours, theirs) = std::thread::scope(|scope| {
         let spawn = |broker, binary| scope.spawn(move || count(broker, binary, plan));
-        let (kafka, ours) = (spawn(Broker::KAFKA, None), spawn(Broker::Corelog, None));
+        let kafka = spawn(Broker::KAFKA, None);
+        let ours = spawn(Broker::Corelog, None);
         let others = Vec::from_iter(others.iter().map(|path| spawn(Broker::Corelog, Some(path.as_path()))));
         let join =
             |side: std::thread::ScopedJoinHandle<'_, _>| side.join().unwrap_or(Err("see above".into()));
@@ -194,7 +195,8 @@ fn compare(own: &Outcome, kafka: &Outcome, runs_count: usize) -> Result<String, 
                         (0..runs_count).map(|run| side[index].get(&Some((run, fault))).map_or(0, of)),
                     )
                 });
-                let (least, most) = (kafka.iter().min().unwrap_or(&0), kafka.iter().max().unwrap_or(&0));
+                let least = kafka.iter().min().unwrap_or(&0);
+                let most = kafka.iter().max().unwrap_or(&0);
                 let line = format!("{what} {own:?}, on Kafka {kafka:?}");
                 if own.iter().any(|count| *count > most + (most - least).max(spread_min)) {
                     worse.push(format!("{fault:?}, {client}: {line}"));
@@ -372,9 +374,12 @@ fn await_brokers(cluster: &Cluster) -> Result<(), String> {
 
 /// Counts each record in the phase in which it was sent. Losing an acknowledged one is an error.
 fn counts_of(result: &ProgramResult, phases: &[(Instant, Phase)]) -> Result<BTreeMap<Phase, Counts>, String> {
-    let (mut sent, mut acknowledged, mut copies) = (Vec::new(), BTreeSet::new(), BTreeMap::new());
+    let mut sent = Vec::new();
+    let mut acknowledged = BTreeSet::new();
+    let mut copies = BTreeMap::new();
     // A client's values ascend, and each partition is drained in the order of its log.
-    let (mut highest, mut overtaken) = (BTreeMap::new(), BTreeMap::new());
+    let mut highest = BTreeMap::new();
+    let mut overtaken = BTreeMap::new();
     for (line, at) in result.printed.lines().zip(&result.printed_at) {
         match event(line) {
             Some(Event::Write { value, .. }) => {

@@ -25,11 +25,12 @@ impl<'a> KeyedTopic<'a> {
     /// Writes a record per word: `key=value`, or a key alone for a tombstone.
     pub fn write(&mut self, leader: i32, acks: i16, words: &str) {
         for word in words.split(' ') {
-            let (mut parts, mut batch) =
-                (word.split('=').map(str::as_bytes), BatchBuilder::new(Offset::ZERO));
+            let mut parts = word.split('=').map(str::as_bytes);
+            let mut batch = BatchBuilder::new(Offset::ZERO);
             self.timestamp.0 += 1_000;
             batch.append(self.timestamp, parts.next(), parts.next(), []);
-            let (batch, options) = (batch.finish(), ProduceOptions { acks, ..Default::default() });
+            let batch = batch.finish();
+            let options = ProduceOptions { acks, ..Default::default() };
             eventually("the record is written", || {
                 self.cluster
                     .connect(self.cluster[leader].address())?

@@ -65,7 +65,8 @@ fn least_to_grow(sizes: &Sizes) -> i64 {
 fn copied(printed: &str, sizes: &Sizes) -> i64 {
     let bytes = |line: &str| {
         let (name, rest) = line.strip_prefix("Moving ")?.split_once(" from [")?;
-        let ((topic, index), (from, to)) = (name.rsplit_once('-')?, rest.split_once("] to [")?);
+        let (topic, index) = name.rsplit_once('-')?;
+        let (from, to) = rest.split_once("] to [")?;
         let added = to.split_once(']')?.0.split(", ").filter(|id| !from.contains(id)).count();
         Some(added as i64 * sizes.get(topic)?[&index.parse().ok()?])
     };

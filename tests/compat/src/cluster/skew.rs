@@ -79,7 +79,8 @@ fn produce(nodes: &[SocketAddr], is_running: &Arc<()>) -> Acknowledged {
     let keys: Vec<(u64, usize)> = keys.flat_map(|key| vec![key; (1000 / key.0) as usize]).collect();
     let mut acknowledged: Acknowledged = vec![BTreeMap::new(); PARTITIONS_COUNT];
     let mut connections: Vec<_> = (0..PARTITIONS_COUNT).map(|_| None).collect();
-    let (mut numbers, options) = (0_u64.., ProduceOptions { acks: -1, ..Default::default() });
+    let mut numbers = 0_u64..;
+    let options = ProduceOptions { acks: -1, ..Default::default() };
     while Arc::strong_count(is_running) > 1 {
         let mut round: BTreeMap<usize, Vec<(u64, u64)>> = BTreeMap::new();
         for number in numbers.by_ref().take(ROUND_RECORDS_COUNT as usize) {
@@ -128,7 +129,8 @@ fn sizes(cluster: &Cluster) -> Vec<i64> {
 fn check_records(cluster: &Cluster, acknowledged: &Acknowledged) -> usize {
     let all = cluster.wait_for(TOPIC, "all are in sync", |now| now.replicas.len() == 2 && now.isr.len() == 2);
     for ((index, now), expected) in (0..).zip(all).zip(acknowledged) {
-        let (mut stored, mut offset) = (BTreeMap::new(), Offset::ZERO);
+        let mut stored = BTreeMap::new();
+        let mut offset = Offset::ZERO;
         while expected.last_key_value().is_some_and(|(last, _)| offset.0 <= *last) {
             let fetched = eventually("the leader returns records", || {
                 let mut connection = connect(cluster[now.leader].address())?;

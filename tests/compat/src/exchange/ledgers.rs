@@ -34,7 +34,8 @@ fn wait_for_leaders(node: &Node) {
 /// Produces for two seconds, then stops the broker after the last response or kills it under load.
 pub fn write(ledgers: &mut [Ledger], node: &mut Node, is_clean: bool) -> Result<String, String> {
     wait_for_leaders(node);
-    let (address, how_long) = (node.address(), Duration::from_secs(2));
+    let address = node.address();
+    let how_long = Duration::from_secs(2);
     let before: usize = ledgers.iter().map(|ledger| ledger.acknowledged).sum();
     let failed = std::thread::scope(|scope| {
         let writers: Vec<_> = ledgers

@@ -104,7 +104,8 @@ fn totals(groups: &Groups) -> String {
 /// A shape's results, with the known reasons of failures. On a cluster, tests that have a result only in
 /// another shape count as not run.
 fn saved(shape: Option<&Shape>) -> Result<Groups, String> {
-    let (classes, known) = (table("peer/kafka-tests/classes.txt")?, known_failures(shape)?);
+    let classes = table("peer/kafka-tests/classes.txt")?;
+    let known = known_failures(shape)?;
     let classes: BTreeMap<&str, &str> =
         classes.iter().map(|(group, class)| (class.as_str(), group.as_str())).collect();
     let group = |name: &str| classes.get(class(name)).copied().unwrap_or("others");

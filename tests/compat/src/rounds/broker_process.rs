@@ -56,7 +56,8 @@ impl BrokerProcess {
         let began = Instant::now();
         while !probe::serves(node.address()) {
             let end = self.process.try_wait().expect("a child process");
-            let (side, log) = (self.side, self.log.display());
+            let side = self.side;
+            let log = self.log.display();
             assert!(
                 end.is_none() && began.elapsed() < WAIT_MAX,
                 "{side:?} does not serve ({end:?}, {log}):\n{}",

@@ -169,7 +169,8 @@ impl Traffic {
         for _ in 0..=rng.below(6) {
             let mut value = vec![0; rng.below(1500) as usize];
             rng.fill(&mut value);
-            let (key, value) = (rng.below(60).to_string().into_bytes(), (!rng.one_in(8)).then_some(value));
+            let key = rng.below(60).to_string().into_bytes();
+            let value = (!rng.one_in(8)).then_some(value);
             batch.append(Timestamp(self.began.0 + self.steps), Some(&key[..]), value.as_deref(), []);
             records.push((key, value));
             *next += 1;
@@ -179,7 +180,8 @@ impl Traffic {
 
     /// Sends the step's requests and records the acknowledged result.
     fn take(&mut self, to: &mut Connection, step: Step) -> Result<(), Error> {
-        let (producer_id, producer_epoch) = (self.producers[1].id.0, self.producers[1].epoch.0);
+        let producer_id = self.producers[1].id.0;
+        let producer_epoch = self.producers[1].epoch.0;
         // The version of both TxnOffsetCommit and EndTxn.
         let version = if self.is_version_2 { 5 } else { 3 };
         let transactional_id = PREFIX.into();
@@ -243,8 +245,8 @@ impl Traffic {
                 let response = to.call(&request, version)?;
                 check_code(response.error_code)?;
                 if self.is_version_2 {
-                    let (id, epoch) =
-                        (ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch));
+                    let id = ProducerId(response.producer_id);
+                    let epoch = ProducerEpoch(response.producer_epoch);
                     self.producers[1] = Producer { id, epoch, next: BTreeMap::new() };
                 }
                 let open = self.open.take().filter(|_| commits).unwrap_or_default();
@@ -380,7 +382,8 @@ fn read(broker: &mut Client, topic: &str) -> (i64, Vec<FetchedRecord>) {
     const OFFSET_OUT_OF_RANGE: i16 = 1;
     let start = broker.offset(topic, 0, -2).expect("the broker is the leader");
     let options = FetchOptions { max_wait_ms: 0, read_committed: true, ..FetchOptions::default() };
-    let (mut records, mut at) = (Vec::new(), Offset(start));
+    let mut records = Vec::new();
+    let mut at = Offset(start);
     loop {
         match broker.0.fetch(topic, 0, at, &options) {
             Ok(fetched) if fetched.next_offset == at => return (start, records),

@@ -136,7 +136,8 @@ impl Workload {
     /// Returns whether the batch is idempotent, and the batch. `of` has the producer's index and whether it
     /// is transactional.
     fn batch(&mut self, of: Option<(usize, bool)>, target: (&'static str, i32)) -> (bool, Vec<u8>) {
-        let (codec, count) = (self.one_of(&CODECS), 1 + self.rng.below(12) as i32);
+        let codec = self.one_of(&CODECS);
+        let count = 1 + self.rng.below(12) as i32;
         let mut batch = BatchBuilder::new(Offset(0)).compression(Compression::new(codec));
         if let Some((which, is_transactional)) = of {
             let producer = &mut self.producers[which];
@@ -160,7 +161,8 @@ impl Workload {
         let stays_open = number == 3;
         let id = if stays_open { format!("open-{}", self.turn) } else { format!("x-{number}") };
         let begun = producer(broker, Some(&id));
-        let (producer_id, producer_epoch) = (begun.id.0, begun.epoch.0);
+        let producer_id = begun.id.0;
+        let producer_epoch = begun.epoch.0;
         self.producers.push(begun);
         let which = self.producers.len() - 1;
         for index in 0..2 {
@@ -174,7 +176,8 @@ impl Workload {
             produce(broker, Some(&id), ("tx", index), batch);
         }
         self.producers.pop();
-        let (transactional_id, committed) = (id.into(), self.rng.one_in(2));
+        let transactional_id = id.into();
+        let committed = self.rng.one_in(2);
         let end = EndTxnRequest { transactional_id, producer_id, producer_epoch, committed };
         match stays_open {
             true => self.open = Some(end),

@@ -72,7 +72,8 @@ fn handover() {
 
 fn mixed() {
     let mut fixture = Fixture::up("mixed", &[(BOTH, Broker::KAFKA), (BROKER, Corelog)]);
-    let (mut placements, mut shares) = (BTreeSet::new(), Vec::new());
+    let mut placements = BTreeSet::new();
+    let mut shares = Vec::new();
     for name in (0..200).map(|number| format!("queue-{number}")) {
         let coordinator = fixture.coordinator(GROUP, &name);
         let parties = [0, 1].map(|partition| {

@@ -114,7 +114,8 @@ impl ShareGroup {
     /// Empties the group and sets its start offsets to five records before the log end.
     pub fn rewind(&mut self, fixture: &Fixture) {
         self.leave(fixture);
-        (self.open, self.end) = (Default::default(), fixture.end - 5);
+        self.open = Default::default();
+        self.end = fixture.end - 5;
         let partition = |partition_index| AlterShareGroupOffsetsRequestPartition {
             partition_index,
             start_offset: self.end,
@@ -159,13 +160,15 @@ impl ShareGroup {
         fixture.at_coordinator(&self.name, "the member leaves", |connection| {
             is_handled(connection.call(&self.heartbeat_request(-1), 1).ok()?.error_code).then_some(())
         });
-        (self.member_number, self.member_epoch, self.assigned_count) = (self.member_number + 1, 0, 0);
+        self.member_number = self.member_number + 1;
+        self.member_epoch = 0;
+        self.assigned_count = 0;
     }
 
     fn consume_partition(&mut self, fixture: &Fixture, partition: i32) {
         let mut connection = eventually("the leader listens", || fixture.connect(fixture.leader(partition)));
-        let (group_id, member_id) =
-            (Some(self.name.clone().into()), Some(format!("{}-{partition}", self.member_id()).into()));
+        let group_id = Some(self.name.clone().into());
+        let member_id = Some(format!("{}-{partition}", self.member_id()).into());
         let partitions = vec![FetchPartition { partition_index: partition, ..Default::default() }];
         let mut fetch = ShareFetchRequest {
             group_id,
@@ -177,7 +180,8 @@ impl ShareGroup {
             topics: vec![FetchTopic { topic_id: fixture.topic_id, partitions }],
             ..Default::default()
         };
-        let (open, mut acquired) = (&mut self.open[partition as usize], BTreeMap::new());
+        let open = &mut self.open[partition as usize];
+        let mut acquired = BTreeMap::new();
         let at = format!("{} in partition {partition}", self.name);
         eventually(&format!("{at} acquires all open records"), || {
             let response = connection.call(&fetch, 2).expect("a response");

@@ -159,7 +159,8 @@ impl Member {
         is_handled(response.error_code).then_some(())?;
         self.epoch = response.member_epoch;
         if let (Some(active), Some(standby)) = (response.active_tasks, response.standby_tasks) {
-            (self.active, self.standby) = (active, standby);
+            self.active = active;
+            self.standby = standby;
         }
         Some(())
     }

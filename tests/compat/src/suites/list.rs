@@ -15,7 +15,8 @@ pub struct Test<'a> {
 }
 
 pub fn parse(text: &str) -> Result<Vec<Test<'_>>, String> {
-    let (mut tests, mut section) = (Vec::new(), "");
+    let mut tests = Vec::new();
+    let mut section = "";
     for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         if let Some(name) = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
             section = name;

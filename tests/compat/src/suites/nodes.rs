@@ -171,7 +171,9 @@ impl Nodes {
 }
 
 fn settings(client: Client, section: &str, id: u16, node: &Node) -> String {
-    let (plain, external, controller) = (node.address(), node.external(), node.controller());
+    let plain = node.address();
+    let external = node.external();
+    let controller = node.controller();
     let mut advertised = external.to_string();
     let own = match client {
         Client::Franz => format!(

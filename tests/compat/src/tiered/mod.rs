@@ -139,7 +139,8 @@ fn add_replica(tiered: &mut Tiered, leader: i32, follower: i32, starts_at_last_t
     eventually("the former replica is deleted", || tiered.local_segments(follower).is_empty().then_some(()));
     tiered.configure("local.retention.bytes=-2");
     tiered.write();
-    let (local_start, pending) = (tiered.offset(EARLIEST_LOCAL), tiered.offset(LATEST_TIERED).plus(1));
+    let local_start = tiered.offset(EARLIEST_LOCAL);
+    let pending = tiered.offset(LATEST_TIERED).plus(1);
     assert!(Offset::ZERO < local_start && local_start < pending, "{local_start} {pending}");
     tiered.reassign(TOPIC, &[leader, follower]);
     assert_eq!(tiered.local_segments(follower)[0], if starts_at_last_tiered { pending } else { local_start });

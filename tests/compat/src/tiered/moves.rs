@@ -144,7 +144,8 @@ fn await_replicas_on(cluster: &Cluster, id: i32) {
 
 /// The history's rules allow a lost dead letter, but a move is no reason for one.
 fn check_dead_letters(events: &[Event]) {
-    let (mut rejected, mut excused) = (BTreeSet::new(), BTreeSet::new());
+    let mut rejected = BTreeSet::new();
+    let mut excused = BTreeSet::new();
     for event in events {
         match event {
             Event::Acknowledge { record, kind: Acknowledgement::Reject, .. } => rejected.insert(record),

@@ -51,7 +51,8 @@ impl Responses {
 }
 
 fn collect(tiered: &Tiered, epoch: i32) -> Option<Vec<String>> {
-    let (leader, mut lines) = (&mut tiered.leader()?, Vec::new());
+    let leader = &mut tiered.leader()?;
+    let mut lines = Vec::new();
     let times = tiered.timestamps().flat_map(|timestamp| [timestamp.0, timestamp.0 + 1]);
     for (index, time) in (-6..=0).chain(times).chain([i64::MAX]).enumerate() {
         for isolation_level in (0..2).filter(|level| time <= 0 || index as i8 & 1 == *level) {

@@ -52,7 +52,8 @@ pub fn start(node: &mut Node) {
 
 /// Moves `t-0` of a stopped node elsewhere, and leaves a link.
 fn move_behind_a_link(node: &Node) -> PathBuf {
-    let (link, target) = (node.data().join("t-0"), node.folder().join("other-disk"));
+    let link = node.data().join("t-0");
+    let target = node.folder().join("other-disk");
     fs::rename(&link, &target).expect("a writable folder");
     std::os::unix::fs::symlink(&target, link).expect("a writable folder");
     target
@@ -71,7 +72,8 @@ fn with_two_topics(word: &str) -> Node {
 fn a_partition_behind_a_dead_link_is_reported_and_returns_with_its_target() {
     let mut node = with_two_topics("dead-link");
     node.stop();
-    let (target, unmounted) = (move_behind_a_link(&node), node.folder().join("unmounted"));
+    let target = move_behind_a_link(&node);
+    let unmounted = node.folder().join("unmounted");
     fs::rename(&target, &unmounted).expect("a writable folder");
     node.start();
     produce(&node, "other");
@@ -149,7 +151,8 @@ fn a_deleted_link_spares_a_log_that_another_log_dir_links_to() {
     produce(&node, "t");
     node.stop();
     dirs.sort_by_key(|dir| !dir.join("t-0").exists());
-    let (live, target) = (dirs[0].join("t-0"), folder.join("other-disk"));
+    let live = dirs[0].join("t-0");
+    let target = folder.join("other-disk");
     let deleted = dirs[1].join(format!("t-0.{:032x}-delete", 7));
     fs::rename(&live, &target).expect("a writable folder");
     for link in [&live, &deleted] {

@@ -186,7 +186,8 @@ fn a_mistyped_override_is_reported_to_the_caller() {
 
 #[test]
 fn a_failed_daemon_cluster_names_the_cause_and_leaves_no_process() {
-    let (job, other) = (Job::new(), Job::new());
+    let job = Job::new();
+    let other = Job::new();
     assert!(job.run("stop").unwrap_err().contains("holds no cluster"));
     let assert_fails = |options: &str, words: &str| {
         let error = job.run(&format!("start -daemon --port 0 -n 1 {options}")).unwrap_err();
@@ -218,9 +219,10 @@ fn a_daemon_cluster_holds_no_pipe_of_its_caller_and_ends_with_its_folder() {
 fn a_cluster_whose_folder_is_replaced_ends_without_writing_into_the_new_one() {
     let job = Job::new();
     job.start("-n 1");
-    let (data, signal) = (job.0.join("c/node-1/data"), |name| {
+    let data = job.0.join("c/node-1/data");
+    let signal = |name| {
         job.pids("/c").into_iter().for_each(|pid| _ = it::process::signal(pid, name));
-    });
+    };
     signal("STOP");
     std::fs::remove_dir_all(job.0.join("c")).unwrap();
     std::fs::create_dir_all(&data).unwrap();

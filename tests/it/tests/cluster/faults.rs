@@ -100,7 +100,8 @@ fn frozen_node_rejoins_the_isr_without_data_loss() {
     let (cluster, load) = under_load("frozen", &SHORT_SESSIONS);
     for is_controller in [false, true] {
         let controller = cluster.quorum().leader;
-        let (frozen, since) = (if is_controller { controller } else { controller % 3 + 1 }, Instant::now());
+        let frozen = if is_controller { controller } else { controller % 3 + 1 };
+        let since = Instant::now();
         cluster[frozen].signal("STOP");
         load.wait_for_progress();
         println!(

@@ -45,7 +45,8 @@ fn produces_wait_for_a_stalled_disk_if_no_other_broker_can_take_over() {
     };
     node.start();
     node.wait_until_it_serves();
-    let (address, mut connection) = (node.address(), patient(node.address()));
+    let address = node.address();
+    let mut connection = patient(node.address());
     connection.create_topic("t", 1, 1, &[]).expect("the node runs");
     node.wait_for_leaders("t", 1);
     assert_eq!(produce(&mut connection, "t", 0, 1), Some(0));
@@ -108,7 +109,8 @@ fn node_with_a_hung_disk_gives_up_its_partitions_and_rejoins_after_the_thaw() {
 #[test]
 fn log_dir_beside_a_hung_one_takes_writes_rolls_and_new_topics() {
     let mut node = Node::format("jbod", &[("corelog.shards", "1")]);
-    let (healthy, hung) = (node.data(), node.data().with_file_name("hung"));
+    let healthy = node.data();
+    let hung = node.data().with_file_name("hung");
     let meta = std::fs::read_to_string(healthy.join("meta.properties")).expect("it is formatted");
     let meta: Vec<&str> = meta.lines().filter(|line| !line.starts_with("directory.id")).collect();
     std::fs::create_dir(&hung).expect("a writable folder");
@@ -119,7 +121,8 @@ fn log_dir_beside_a_hung_one_takes_writes_rolls_and_new_topics() {
     crate::set(&node, &[&format!("log.dirs={},{}", healthy.display(), hung.display())]);
     node.start();
     node.wait_until_it_serves();
-    let (address, mut connection) = (node.address(), patient(node.address()));
+    let address = node.address();
+    let mut connection = patient(node.address());
     let configs = [("flush.messages", "1"), ("segment.bytes", "1048576")];
     connection.create_topic("t", 2, 1, &configs).expect("the node runs");
     node.wait_for_leaders("t", 2);

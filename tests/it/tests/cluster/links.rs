@@ -75,7 +75,8 @@ fn followers_reconnect_after_a_firewall_has_forgotten_their_connections() {
 fn follower_keeps_its_connection_to_a_distant_leader_that_is_paused() {
     let zones = Zones::format("paused", [BOTH, BROKER, BROKER], &NO_TIMEOUTS);
     zones.run(ROUND_TRIP, "2:1:3", |wan, zones| {
-        let (leader, follower) = (&zones.cluster[2], &zones.cluster[3]);
+        let leader = &zones.cluster[2];
+        let follower = &zones.cluster[3];
         let mut client = patient(leader.address());
         let ports = || {
             let links =
@@ -114,7 +115,8 @@ fn links_between_nodes_are_tuned_at_both_ends_and_clients_on_their_listener_are_
             return skips::not_applicable(&format!("needs the right to trace a node: {error}"));
         }
         for id in cluster.ids() {
-            let (node, mut client) = (&cluster[id], patient(cluster[id].address()));
+            let node = &cluster[id];
+            let mut client = patient(cluster[id].address());
             eventually("a record is replicated", || produce(&mut client, "t", id - 1, 100));
             let own = client.stream().local_addr().expect("it is connected");
             let all = || sockets::of(node.pid().expect("it runs")).expect("it can be traced");

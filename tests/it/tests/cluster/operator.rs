@@ -147,7 +147,8 @@ fn cluster_recover_restores_the_quorum_from_a_lagging_voter() {
     (2..=4).for_each(|id| cluster[id].kill());
     std::fs::write(&log, [read(), vec![7; 100]].concat()).expect("the file is writable");
 
-    let (before, printed) = (read(), corelog(&recover).expect("it can be read"));
+    let before = read();
+    let printed = corelog(&recover).expect("it can be read");
     assert!(
         ["has 1 topics", "it is corrupt", "WARNING"].iter().all(|words| printed.contains(words)),
         "{printed}"

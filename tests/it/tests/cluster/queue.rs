@@ -14,7 +14,8 @@ const KILLS_MAX: u64 = 25;
 #[test]
 fn a_share_group_loses_and_repeats_nothing_while_nodes_are_killed() {
     let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().expect("a number"));
-    let (kills, mut rng): (u64, _) = (number("QUEUE_KILLS", 3), Rng::new(number("CLUSTER_SEED", 1)));
+    let kills: u64 = number("QUEUE_KILLS", 3);
+    let mut rng = Rng::new(number("CLUSTER_SEED", 1));
     for first in (0..kills).step_by(KILLS_MAX as usize) {
         run(KILLS_MAX.min(kills - first), &mut rng);
     }

@@ -163,7 +163,8 @@ fn broker_without_a_controller_keeps_its_clean_shutdown_marker() {
     }
     cluster[1].kill();
     let mark = cluster[2].data().join(".kafka_cleanshutdown");
-    let (before, lines) = (std::fs::read(&mark).expect("it is there"), cluster[2].times_logged("for=Fetch"));
+    let before = std::fs::read(&mark).expect("it is there");
+    let lines = cluster[2].times_logged("for=Fetch");
     cluster[2].start();
     cluster[2].wait_until("no controller is reachable", |node| node.times_logged("for=Fetch") > lines);
     assert!(cluster[2].stop().success());

@@ -39,7 +39,8 @@ fn cluster_status_reports_each_stage_of_an_outage_with_its_exit_code() {
     let row = format!("2 {} a?b up 2 2 0 B", cluster[2].address());
     eventually(&row, || Vec::from_iter(status(&cluster, "").1.split_whitespace()).join(" ").find(&row));
 
-    let (version, healthy) = (env!("CARGO_PKG_VERSION"), wait_for(&cluster, 0, &[]));
+    let version = env!("CARGO_PKG_VERSION");
+    let healthy = wait_for(&cluster, 0, &[]);
     for node in [&healthy["brokers"][0], &healthy["brokers"][1], &healthy["quorum"]["replicas"][0]] {
         assert_eq!((&node["software"], &node["corelogVersion"]), (&json!("corelog"), &json!(version)));
     }

@@ -122,7 +122,8 @@ fn unread_responses_of_many_connections_stay_small() {
         held.iter().for_each(|stream| stream.set_nonblocking(true).expect("a socket option"));
         // The responses would total 5 MB per connection. Unread requests stay in the socket buffers.
         let call = versions(1).repeat(500);
-        let (began, mut sent) = (Instant::now(), 0);
+        let began = Instant::now();
+        let mut sent = 0;
         for _ in 0..20 {
             sent += held.iter_mut().map(|stream| stream.write(&call).unwrap_or(0)).sum::<usize>();
             std::thread::sleep(Duration::from_millis(10));

@@ -120,11 +120,13 @@ fn malformed_frames_have_the_same_outcome_as_on_kafka() {
                 if want(mine[at]) == 's' { SILENCE } else { WAIT_MAX }
             });
             for (index, outcome) in mine.into_iter().zip(outcomes) {
-                let (have, want) = (outcome.letter(), want(index));
+                let have = outcome.letter();
+                let want = want(index);
                 if have != want {
                     let sent = &sample.mutations[index];
                     let sent: String = sent.iter().take(120).map(|b| format!("{b:02x}")).collect();
-                    let (label, node) = (&sample.label, NODES[place]);
+                    let label = &sample.label;
+                    let node = NODES[place];
                     let _ = writeln!(
                         differences,
                         "{label} {index} on {node:?}: {have} instead of {want}: {sent}"

@@ -202,7 +202,8 @@ impl Attack {
 
 impl StressTest<'_> {
     fn begin<'a>(plan: &'a Plan, tables: &'a Tables, runtime: &str, shards: usize) -> StressTest<'a> {
-        let (queued, shards_count) = (REQUESTS_SIZE_MAX.to_string(), shards.to_string());
+        let queued = REQUESTS_SIZE_MAX.to_string();
+        let shards_count = shards.to_string();
         let settings = [
             ("corelog.runtime", runtime),
             ("corelog.shards", &shards_count),
@@ -282,7 +283,8 @@ impl StressTest<'_> {
         let mut rng = Rng::new(self.plan.seed << 32 | u64::from(address == self.node.controller()));
         for round in 0..if self.plan.is_full { 300 } else { 15 } {
             let resources = self.restore();
-            let (mut frames, mut names) = (Vec::new(), Vec::new());
+            let mut frames = Vec::new();
+            let mut names = Vec::new();
             for _ in 0..2 + rng.below(8) {
                 let (key, version) = listed[rng.below(listed.len() as u64) as usize];
                 let shapes = shapes(self.tables.request(key), version);
@@ -291,7 +293,8 @@ impl StressTest<'_> {
                 names.push(format!("{} {version} ({shape:?})", key.name()));
             }
             let what = format!("mixture {round} at {address}: {}", names.join(", "));
-            let (connections, is_finished) = (1 + rng.below(4) as usize, rng.one_in(4));
+            let connections = 1 + rng.below(4) as usize;
+            let is_finished = rng.one_in(4);
             self.attack(&Attack { what, address, frames, copies: 2, connections, is_finished });
         }
     }
@@ -369,7 +372,8 @@ impl StressTest<'_> {
             ("RequestPrincipal", b"\0\0\x05User\x0aANONYMOUS\0\0".to_vec()),
             ("ClientHostAddress", vec![127, 0, 0, 1]),
         ];
-        let (numbers, ids) = (numbers(resources.epoch), [[0; 16], resources.topic.0, [STRANGER as u8; 16]]);
+        let numbers = numbers(resources.epoch);
+        let ids = [[0; 16], resources.topic.0, [STRANGER as u8; 16]];
         let known = Known { words: &WORDS, numbers: &numbers, bytes: &bytes, ids: &ids };
         let body = body(self.tables.request(key), version, shape, size_max, known, rng);
         // The client id gets the same length as the other strings.
@@ -397,14 +401,17 @@ impl StressTest<'_> {
     }
 
     fn attack(&mut self, attack: &Attack) {
-        let (what, before) = (&attack.what, self.node.processor_time());
+        let what = &attack.what;
+        let before = self.node.processor_time();
         let floor = self.node.resident_bytes().saturating_sub(self.idle) as usize;
         self.node.resident_bytes_peak();
         // Withholds the last byte, so that the first frame is in flight while the other client is served.
         let held_back = attack.frames[0].len() - 1;
         let mut streams = vec![wire::send(attack.address, &attack.frames[0][..held_back])];
         self.neighbour.is_served(what);
-        let (mut answered, mut closed, mut busy) = (0, 0, Duration::ZERO);
+        let mut answered = 0;
+        let mut closed = 0;
+        let mut busy = Duration::ZERO;
         streams.extend((1..attack.connections).map(|_| wire::connect(attack.address)));
         std::thread::scope(|scope| {
             for (place, stream) in streams.iter().enumerate() {
@@ -502,7 +509,8 @@ fn numbers(epoch: i64) -> [(&'static str, i64); 19] {
 }
 
 fn run_stress_test(runtime: &str, shards: usize) {
-    let (plan, tables) = (Plan::read(), Tables::read());
+    let plan = Plan::read();
+    let tables = Tables::read();
     eprintln!("LIMITS_SEED={} on {runtime}", plan.seed);
     let mut stress = StressTest::begin(&plan, &tables, runtime, shards);
     for address in [stress.node.address(), stress.node.controller()] {

@@ -84,7 +84,8 @@ fn clients_that_never_read_hold_little_memory() {
         for call in [versions(1).repeat(100), fetch(1).repeat(20)] {
             let mut held: Vec<TcpStream> = (0..20).map(|_| wire::connect(node.address())).collect();
             held.iter().for_each(|stream| stream.set_nonblocking(true).expect("a socket option"));
-            let (began, mut sent) = (Instant::now(), 0);
+            let began = Instant::now();
+            let mut sent = 0;
             while began.elapsed() < Duration::from_millis(1000) {
                 for stream in &mut held {
                     // A partial write is fine, since only the volume matters.
@@ -141,7 +142,8 @@ fn partial_frames_and_idle_connections_do_not_block_other_clients() {
 fn a_thousand_connections_that_come_and_go_leave_nothing_behind() {
     for cell in CELLS {
         let node = up("thousand", cell, &[]);
-        let (before, open) = (node.resident_bytes(), descriptors(&node));
+        let before = node.resident_bytes();
+        let open = descriptors(&node);
         let control = Control::on(node.address());
         for n in 0..1000 {
             let stream = wire::connect(node.address());
@@ -312,7 +314,8 @@ fn idle_connections_are_closed_and_busy_ones_are_not() {
     // The timeout is long enough for the busy connection to outlast a pause of the machine.
     let nodes =
         [("ring", "2"), ("epoll", "1")].map(|cell| up("idle", cell, &[("connections.max.idle.ms", "4000")]));
-    let (mut busy, mut idle) = (Vec::new(), Vec::new());
+    let mut busy = Vec::new();
+    let mut idle = Vec::new();
     for address in nodes.iter().map(Node::address) {
         busy.extend(fill(address, 1));
         idle.extend([wire::connect(address), wire::send(address, &versions(1)[..6])]);

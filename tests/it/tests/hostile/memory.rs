@@ -173,7 +173,8 @@ fn trickled_frames_do_not_exhaust_the_request_memory_budget() {
     withstands("drops", |node| {
         let beginning = [&int(MIB)[..], &[0; 600_000]].concat();
         for _ in 0..24 {
-            let (mut stream, beginning) = (wire::connect(node.address()), beginning.clone());
+            let mut stream = wire::connect(node.address());
+            let beginning = beginning.clone();
             std::thread::spawn(move || {
                 let mut sent = stream.write_all(&beginning);
                 while sent.is_ok() {

@@ -56,7 +56,8 @@ impl Bytes<'_> {
     }
 
     fn uvarint(&mut self) -> usize {
-        let (mut value, mut shift) = (0, 0);
+        let mut value = 0;
+        let mut shift = 0;
         loop {
             let [byte] = self.take();
             value |= usize::from(byte & 0x7f) << shift;
@@ -107,7 +108,8 @@ fn read(body: &[u8], version: i16) -> Response {
     let tags = if is_flexible { bytes.uvarint() } else { 0 };
     let mut next = 0;
     for _ in 0..tags {
-        let (tag, size) = (bytes.uvarint(), bytes.uvarint());
+        let tag = bytes.uvarint();
+        let size = bytes.uvarint();
         assert!(tag >= next, "tags come in order");
         next = tag + 1;
         let left = bytes.0.len();

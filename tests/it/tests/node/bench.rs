@@ -278,7 +278,8 @@ fn bench_runs_over_sasl_ssl_without_printing_the_password() {
     let data =
         |name: &str| format!("{}/../../protocol/security/tls/tests/data/{name}", env!("CARGO_MANIFEST_DIR"));
     let module = "org.apache.kafka.common.security.plain.PlainLoginModule required";
-    let (store, users) = (data("server.pem"), format!("{module} user_alice=\"alice-secret\";"));
+    let store = data("server.pem");
+    let users = format!("{module} user_alice=\"alice-secret\";");
     let settings = [
         ("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,EXTERNAL:SASL_SSL"),
         ("ssl.keystore.location", &store),

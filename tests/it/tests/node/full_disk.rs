@@ -46,7 +46,8 @@ fn batch(number: i64, size: usize) -> Vec<u8> {
 /// Produces until the broker rejects ten batches in a row, since a rollback may free space. Returns the log
 /// end offset.
 fn fill(connection: &mut Connection, topic: &str, from: i64, size: usize) -> i64 {
-    let (mut number, mut rejected) = (from, 0);
+    let mut number = from;
+    let mut rejected = 0;
     // The rejection must be immediate: waiting for this timeout would time out the connection.
     let options = ProduceOptions { timeout_ms: i32::MAX, ..ProduceOptions::default() };
     let mut slowest = Duration::ZERO;
@@ -359,8 +360,8 @@ impl TwoDisks {
         let fuse = Fuse::mount("failing")
             .inspect_err(|why| it::skipped(&format!("no FUSE can be mounted here ({why})")))
             .ok()?;
-        let (folder, admin) =
-            (Folder::new("sound"), std::net::SocketAddr::from(([127, 0, 0, 1], free_ports::<1>()[0])));
+        let folder = Folder::new("sound");
+        let admin = std::net::SocketAddr::from(([127, 0, 0, 1], free_ports::<1>()[0]));
         let node = Node::up(
             "two-disks",
             &[

@@ -88,7 +88,8 @@ impl Member<'_> {
                 match step.and_then(|()| self.commit(&mut connection)) {
                     Ok(()) | Err(MemberError::Rebalance) => {}
                     Err(MemberError::Fenced) => {
-                        (self.epoch, self.owned) = (0, Vec::new());
+                        self.epoch = 0;
+                        self.owned = Vec::new();
                         if is_classic {
                             self.id.clear();
                         }
@@ -270,7 +271,8 @@ fn committed_offsets_stay_and_groups_continue_under_kills() {
             ("broker.heartbeat.interval.ms", "500"),
         ],
     );
-    let (address, topic) = (node.address(), prepare(&node));
+    let address = node.address();
+    let topic = prepare(&node);
     let groups = [("classic", Commits::default()), ("consumer", Commits::default())];
     let end = Instant::now() + Duration::from_secs(seconds.unwrap_or(SECONDS));
     let is_over = AtomicBool::new(false);
@@ -292,7 +294,8 @@ fn committed_offsets_stay_and_groups_continue_under_kills() {
                     .each_ref()
                     .map(|(_, commits)| commits.acknowledged.each_ref().map(|it| it.load(SeqCst)))
             };
-            let (before, since) = (counts(), Instant::now());
+            let before = counts();
+            let since = Instant::now();
             while counts().as_flattened().iter().zip(before.as_flattened()).any(|(now, before)| now <= before)
             {
                 let has_ended = members.iter().any(std::thread::ScopedJoinHandle::is_finished);

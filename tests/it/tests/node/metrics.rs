@@ -41,13 +41,15 @@ fn topic_and_request_metrics_match_client_traffic() {
     let (mut node, admin) = Node::with_admin("counts", &[("corelog.shards", "2")]);
     create_topic(&mut node, "counted", 3);
     let mut connection = connect(&node);
-    let (mut messages, mut bytes) = (0, 0);
+    let mut messages = 0;
+    let mut bytes = 0;
     for (partition, count) in [(0, 1), (1, 5), (2, 7), (0, 2)] {
         let batch = batch(count);
         connection
             .produce("counted", partition, &batch, &ProduceOptions::default())
             .expect("the produce succeeds");
-        (messages, bytes) = (messages + count, bytes + batch.len());
+        messages = messages + count;
+        bytes = bytes + batch.len();
     }
     let mut fetched = 0;
     for partition in 0..3 {

@@ -61,7 +61,8 @@ fn row(record: &FetchedRecord) -> String {
         .map(|(name, value)| format!("{}:{}", shown(Some(name)), shown(value.as_deref())))
         .collect();
     let headers = if headers.is_empty() { "-".to_owned() } else { headers.join(";") };
-    let (key, value) = (shown(record.key.as_deref()), shown(record.value.as_deref()));
+    let key = shown(record.key.as_deref());
+    let value = shown(record.value.as_deref());
     format!("{}\t{}\t{key}\t{value}\t{headers}", record.offset, record.timestamp.0)
 }
 
@@ -111,7 +112,8 @@ fn versions_after(log: &[u8], from: Offset) -> Map<u32, u32> {
             let value = record.expect("a whole record").value.expect("a value");
             let mut reader = Reader::new(value);
             let frame = reader.uvarint().expect("a frame");
-            let (kind, version) = (reader.uvarint().expect("a kind"), reader.uvarint().expect("a version"));
+            let kind = reader.uvarint().expect("a kind");
+            let version = reader.uvarint().expect("a version");
             assert_eq!(frame, 1);
             let known = versions.entry(kind).or_insert(0);
             *known = version.max(*known);
@@ -233,7 +235,8 @@ fn the_metadata_topic_id_is_formatted_as_in_kafka() {
 fn listing(dir: &Path) -> BTreeMap<PathBuf, (u64, std::time::SystemTime)> {
     let mut found = BTreeMap::new();
     for entry in std::fs::read_dir(dir).expect("a folder").flatten() {
-        let (path, metadata) = (entry.path(), entry.metadata().expect("it is there"));
+        let path = entry.path();
+        let metadata = entry.metadata().expect("it is there");
         found.insert(path.clone(), (metadata.len(), metadata.modified().expect("a time")));
         if metadata.is_dir() {
             found.extend(listing(&path));
@@ -294,7 +297,8 @@ fn inspect_accepts_untrimmed_indexes_after_a_crash() {
 fn inspect_reports_a_kafka_log_dir_without_changing_it() {
     let node = unpacked("static-clean");
     let data = node.folder().join("data");
-    let (before, takeover) = (listing(&data), Path::new("--takeover"));
+    let before = listing(&data);
+    let takeover = Path::new("--takeover");
     let (code, text) = inspect(&[&data]);
     assert_eq!(code, 0, "{text}");
     let ends = text.lines().filter_map(|line| {

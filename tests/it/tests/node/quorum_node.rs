@@ -135,7 +135,8 @@ fn a_start_does_not_hold_the_metadata_log_that_a_snapshot_covers() {
 #[test]
 fn replicas_are_spread_over_log_dirs_and_each_assignment_is_recorded_once() {
     let dirs = Folder::new("dirs");
-    let (one, two) = (dirs.join("one"), dirs.join("two"));
+    let one = dirs.join("one");
+    let two = dirs.join("two");
     let mut node = Node::up("spread", &[("log.dirs", &format!("{},{}", one.display(), two.display()))]);
     connect(node.address()).create_topic("t", 8, 1, &[]).expect("it is created");
     let in_dir = |dir: &Path| names(dir).iter().filter(|name| name.starts_with("t-")).count();

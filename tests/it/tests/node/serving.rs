@@ -64,7 +64,8 @@ fn metadata_returns_the_address_of_each_listener() {
 #[test]
 fn listener_without_a_host_advertises_the_hostname() {
     let mut node = Node::format("no-host", &[]);
-    let (client, controller) = (node.address().port(), node.controller().port());
+    let client = node.address().port();
+    let controller = node.controller().port();
     node.start_with(|command| {
         let listeners = format!("listeners=PLAINTEXT://:{client},CONTROLLER://:{controller}");
         command.args([

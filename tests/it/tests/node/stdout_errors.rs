@@ -24,7 +24,8 @@ fn node_serves_and_stops_with_blocked_stdout_and_stderr() {
     let [broker, controller] = free_ports();
     let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{broker},CONTROLLER://127.0.0.1:{controller}");
     let quorum = format!("controller.quorum.bootstrap.servers=127.0.0.1:{controller}");
-    let (out, err) = (full_pipe(), full_pipe());
+    let out = full_pipe();
+    let err = full_pipe();
     let mut command = Command::new(binary());
     command.args(["--log-level", "debug", "--override", &listeners, "--override", &quorum]);
     let mut node = Process::start(command.current_dir(folder.path()).stdout(out.1).stderr(err.1));

@@ -17,7 +17,8 @@ fn a_topic_is_tiered_survives_a_kill_expires_and_leaves_no_object() {
     tiered.create_topic();
     tiered.write_and_tier();
     eventually("the metrics count the segments in the store", || {
-        let (scrape, labels) = (Scrape::of(admin), [("topic", TOPIC)]);
+        let scrape = Scrape::of(admin);
+        let labels = [("topic", TOPIC)];
         let count = tiered.objects().iter().filter(|name| name.ends_with(".log")).count() as f64;
         let counted = scrape.sum("kafka_server_brokertopicmetrics_remotelogmetadatacount", &labels);
         (counted == count
@@ -27,7 +28,8 @@ fn a_topic_is_tiered_survives_a_kill_expires_and_leaves_no_object() {
     tiered.configure("retention.bytes=100000");
     let sizes = || {
         let names = ["retentionsizeinpercent", "localretentionsizeinpercent"];
-        let (scrape, labels) = (Scrape::of(admin), [("topic", TOPIC), ("partition", "0")]);
+        let scrape = Scrape::of(admin);
+        let labels = [("topic", TOPIC), ("partition", "0")];
         names.map(|name| scrape.sum(&format!("kafka_log_remote_remotelogmanager_{name}"), &labels))
     };
     // 16 batches of 5,070 bytes and two markers, of which the last batch and its marker are local.

@@ -295,7 +295,8 @@ impl Metered {
             ("group.share.max.session.timeout.ms", "3600000"),
         ];
         let node = Node::up("tool-costs", &[&settings[..], &SHARE_STATE_ON_ONE_NODE].concat());
-        let (address, cost) = (node.address(), Arc::<Mutex<Cost>>::default());
+        let address = node.address();
+        let cost = Arc::<Mutex<Cost>>::default();
         let counted = Arc::clone(&cost);
         std::thread::spawn(move || {
             for near in listener.incoming().flatten() {

@@ -10,7 +10,8 @@ use it::tools::{DISPATCH, NODE, members, plain, scripts, words};
 fn tool_output_matches_that_of_kafkas_tools() {
     let node = Node::up("tools", &NODE);
     let folder = Folder::new("tools");
-    let (words, binary) = (words(&node, &folder), binary().display().to_string());
+    let words = words(&node, &folder);
+    let binary = binary().display().to_string();
     let program = ["timeout", "60", "sh", "-c", DISPATCH, &binary];
     let runner = Runner { program: &program, folder: &folder, words: &words, plain };
     let mut differences = String::new();

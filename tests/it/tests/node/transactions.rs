@@ -23,14 +23,16 @@ fn no_history_has_a_violation(protocol: Protocol, runtime: &str, shards: &str) {
     node.wait_for_leaders("t", PARTITIONS);
     let plan =
         Plan { protocol, topic: "t", partitions: PARTITIONS, producers: 4, transactions: 100, seed: 1 };
-    let (mut born, mut kills) = (Instant::now(), 0);
+    let mut born = Instant::now();
+    let mut kills = 0;
     let events = transactions::run(node.address(), &plan, || {
         std::thread::sleep(Duration::from_millis(10));
         if born.elapsed() > Duration::from_millis(1500) {
             node.kill();
             node.start();
             node.wait_until_it_serves();
-            (born, kills) = (Instant::now(), kills + 1);
+            born = Instant::now();
+            kills = kills + 1;
         }
     });
     println!("{} events, {kills} kills", events.len());

@@ -125,7 +125,8 @@ fn evict(log_dir: &Path) {
     for dir in dirs.filter(|dir| dir.exists()) {
         let segment = File::open(dir.join("00000000000000000000.log")).unwrap();
         segment.sync_all().unwrap();
-        let (fd, from) = (segment.as_raw_fd(), VALUE_SIZE as libc::off_t);
+        let fd = segment.as_raw_fd();
+        let from = VALUE_SIZE as libc::off_t;
         // SAFETY: the call takes no pointer.
         assert_eq!(unsafe { libc::posix_fadvise(fd, from, 0, libc::POSIX_FADV_DONTNEED) }, 0);
     }
@@ -180,7 +181,8 @@ fn check_write_back_error(file_system: FileSystem, has_gate: bool) {
     const MARKER: &[u8] = b"<not to be kept>";
     let folder = Folder::new("volume");
     let Some(volume) = mount(&folder, file_system) else { return };
-    let (failing, healthy) = (volume.path().join("data"), folder.join("healthy"));
+    let failing = volume.path().join("data");
+    let healthy = folder.join("healthy");
     let mut settings = vec![
         ("replica.high.watermark.checkpoint.interval.ms", "100"),
         ("log.flush.offset.checkpoint.interval.ms", "100"),
@@ -255,7 +257,8 @@ fn write_error_takes_the_log_dir_offline_with_the_gate_off() {
 #[test]
 fn power_cut_with_the_gate_off_keeps_every_record_below_the_recovery_point() {
     let folder = Folder::new("volume");
-    let (cut, other) = (folder.join("cut"), folder.join("other"));
+    let cut = folder.join("cut");
+    let other = folder.join("other");
     fs::create_dir(&cut).unwrap();
     let Some(disk) = Tmpfs::ext4_under(&cut, 512) else { return it::skipped("ext4 cannot be mounted here") };
     let settings =

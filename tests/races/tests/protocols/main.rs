@@ -29,7 +29,8 @@ fn key(index: i32) -> PartitionKey {
 }
 
 fn snapshot(index: i32) -> IdleSnapshot {
-    let (leader_epoch, at) = (LeaderEpoch(0), Offset::ZERO);
+    let leader_epoch = LeaderEpoch(0);
+    let at = Offset::ZERO;
     IdleSnapshot::new(key(index), EndState { leader_epoch, is_leader: true, log_start: at, lso: at, hw: at })
 }
 

@@ -64,7 +64,8 @@ fn a_core_takes_every_item_of_its_mailbox_once_and_in_order() {
         }
     }
     assert_guards(&[SLEEP_FENCE, WAKE_FENCE], Some(3), || {
-        let (mailbox, mut taken) = (Arc::new(Mailbox::new(bell())), Vec::new());
+        let mailbox = Arc::new(Mailbox::new(bell()));
+        let mut taken = Vec::new();
         race(&mailbox, |mailbox| (0..2).for_each(|item| mailbox.put(item)), |it| run(it, &mut taken));
         if take_raised(mailbox.bell().event()) {
             run(&mailbox, &mut taken);

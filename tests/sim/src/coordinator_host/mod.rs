@@ -124,7 +124,8 @@ impl CoordinatorHost {
         let header = RequestHeader::decode(&mut reader).expect("a client writes sound headers");
         assert_eq!((header.key, header.version), (ApiKey::Produce.code(), PRODUCE_VERSION));
         let body = ProduceRequest::decode(&mut reader, PRODUCE_VERSION).expect("and sound requests");
-        let (topic, row) = (&body.topic_data[0], &body.topic_data[0].partition_data[0]);
+        let topic = &body.topic_data[0];
+        let row = &body.topic_data[0].partition_data[0];
         let key = PartitionKey { topic: topic.topic_id, partition: PartitionIndex(row.index) };
         let request = Request { conn, correlation_id: header.correlation_id, key };
         let batch = BytesMut::from(row.records.as_deref().expect("a batch"));

@@ -644,7 +644,8 @@ impl RunningNode {
             Effect::ShardStuck { shard, is_stuck, handover, .. } => {
                 self.seen.has_had_stuck_shard |= is_stuck;
                 let stuck = &mut self.cores[usize::from(shard.0)];
-                (stuck.is_stuck, stuck.is_rejecting) = (is_stuck, handover.is_some());
+                stuck.is_stuck = is_stuck;
+                stuck.is_rejecting = handover.is_some();
                 if let Some(handover) = handover {
                     net.disconnect_core(queue, self.run, shard.0, &handover);
                 }

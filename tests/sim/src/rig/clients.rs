@@ -167,7 +167,8 @@ impl Rig {
         body: &[u8],
         count: usize,
     ) -> Vec<Sent<Raw>> {
-        let (core, id) = (self.stage.net.get(conn.0).core, self.stage.net.get(conn.0).id);
+        let core = self.stage.net.get(conn.0).core;
+        let id = self.stage.net.get(conn.0).id;
         let mut all = Vec::with_capacity(count);
         for _ in 0..count {
             let (sent, frame) = self.frame(conn, key, version, body);

@@ -35,7 +35,8 @@ impl Cluster {
     /// advertise an unreachable name.
     pub fn move_node(&mut self, number: usize, is_hidden: bool) {
         let shape = &mut self.hosts[number].shape;
-        let (node, own) = (shape.config().node, host_of(number as i32));
+        let node = shape.config().node;
+        let own = host_of(number as i32);
         let name = format!("{own}-{}", shape.props.len());
         let controller = if is_hidden && !shape.dynamic { format!("{own}-hidden") } else { name.clone() };
         let broker = node.is_broker.then(|| format!("PLAIN://{name}:{BROKER_PORT}"));
@@ -54,8 +55,8 @@ impl Plan {
         self.keep_voters();
         let target = Target::Node(rng.below(self.nodes.len() as u64) as usize);
         for _ in 0..2 + rng.below(3) {
-            let (at_ms, kind) =
-                (rng.below(self.length_ms), FaultKind::NewAddress { is_hidden: rng.one_in(2) });
+            let at_ms = rng.below(self.length_ms);
+            let kind = FaultKind::NewAddress { is_hidden: rng.one_in(2) };
             self.faults.push(Fault { at_ms, for_ms: 0, target, kind });
             self.faults.push(Fault {
                 at_ms: at_ms + 1,

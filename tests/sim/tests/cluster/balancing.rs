@@ -50,7 +50,8 @@ const RATE: u64 = 50_000;
 #[test]
 fn seeded_moves_outlive_the_tool_the_controller_and_their_target() {
     let outcome = seeds::run("BALANCE", 1, run);
-    let (count, marks) = (outcome.reports.len(), sum_up(outcome));
+    let count = outcome.reports.len();
+    let marks = sum_up(outcome);
     for (within, what) in [
         (2, "the tool is killed"),
         (2, "the controller is killed in mid-move"),
@@ -71,7 +72,8 @@ fn run(seed: u64) -> Report {
     simulation.settle();
     simulation.add(Client::make_topics);
     simulation.settle();
-    let (tool, rng) = (Tool::new(simulation), Rng::new(seed));
+    let tool = Tool::new(simulation);
+    let rng = Rng::new(seed);
     let mut scenario = Scenario { tool, rng, configs: BTreeSet::new(), awaited: None, process: 0 };
     scenario.act_as_operator([a, b, c, leaving], spare);
     for work in [Work::Produce(KEPT), Work::Produce(TRIMMED), Work::Transact(0), Work::Read(KEPT)] {
@@ -134,7 +136,8 @@ impl Scenario {
         self.retry(|tool| tool.simulation.world.borrow().cluster.hosts[spare as usize].node.is_none());
         let targets = [((LOOSE.to_owned(), 0), Some(vec![a, b, spare]))].into();
         self.retry(|tool| tool.reassign(&targets).is_ok_and(|rejected| rejected.is_empty()));
-        (self.configs, self.awaited) = (self.current_configs(), Some(spare));
+        self.configs = self.current_configs();
+        self.awaited = Some(spare);
     }
 
     #[track_caller]
@@ -175,7 +178,8 @@ impl Scenario {
             self.tool.writes_left = Some(4 + self.rng.below(20));
             return;
         }
-        let (awaited, for_ms) = (self.awaited, pick(&mut self.rng, &[200, 2_000, 4 * CANCEL_AFTER_MS]));
+        let awaited = self.awaited;
+        let for_ms = pick(&mut self.rng, &[200, 2_000, 4 * CANCEL_AFTER_MS]);
         let kind = FaultKind::Crash(
             pick(&mut self.rng, &[Crash::Process, Crash::Machine]),
             pick(&mut self.rng, &[0, 0, 5]),
@@ -271,7 +275,8 @@ impl Scenario {
     }
 
     fn current_configs(&self) -> BTreeSet<String> {
-        let (cluster, mut all) = (self.cluster(), BTreeSet::new());
+        let cluster = self.cluster();
+        let mut all = BTreeSet::new();
         for kind in [ResourceKind::TOPIC, ResourceKind::BROKER] {
             for (name, configs) in cluster.audit.image.configured(kind) {
                 for (key, value) in configs.iter() {

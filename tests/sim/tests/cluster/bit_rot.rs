@@ -42,7 +42,8 @@ impl Cluster {
             let batches = Batches::new(bytes).map_while(Result::ok);
             let batches = Vec::from_iter(batches.map(|it| (it.base_offset().0, it.total_len())));
             let (before, rest) = batches.split_at(rng.below(batches.len() as u64) as usize);
-            let (start, (offset, size)) = (before.iter().map(|(_, size)| size).sum::<usize>(), rest[0]);
+            let start = before.iter().map(|(_, size)| size).sum::<usize>();
+            let (offset, size) = rest[0];
             if !rotten.contains(&offset) {
                 rotten.push(offset);
                 // No checksum covers the leader epoch.
@@ -60,7 +61,8 @@ impl Cluster {
 
 /// The final audit compares the files of every replica with all committed batches.
 fn run(seed: u64, restarts_count: u64) -> Report {
-    let (rng, mut rotten) = (&mut Rng::new(seed), Vec::new());
+    let rng = &mut Rng::new(seed);
+    let mut rotten = Vec::new();
     let is_tiered = seed % 2 == 1;
     let plan = match is_tiered {
         true => Plan::offloading(seed, THREE_NODES),

@@ -181,8 +181,10 @@ impl Cluster {
         let number = self.host_of(run);
         let host = &mut self.hosts[number];
         let Some(node) = host.node.as_mut().filter(|node| node.run == run) else { return };
-        let (core, turns) = (if let SimEvent::Turn(core) = thing { core } else { 0 }, node.turns);
-        let (moves_count, tail_ranges_count) = (node.seen.moves_count, node.seen.tail_ranges_count);
+        let core = if let SimEvent::Turn(core) = thing { core } else { 0 };
+        let turns = node.turns;
+        let moves_count = node.seen.moves_count;
+        let tail_ranges_count = node.seen.tail_ranges_count;
         let files = Files { disk: &host.disk, shape: &host.shape };
         match thing {
             SimEvent::Turn(core) => node.turn(&mut self.queue, &mut self.net, core, &mut |shard, image| {
@@ -256,9 +258,11 @@ impl Cluster {
         self.audit
             .log(format_args!("node {number} starts with {} shards, clean: {is_clean}", identity.shards));
         self.runs.push(number);
-        let (run, dice) = (self.runs.len() as u32, Dice::new(Rng::new(self.rng.next_u64())));
+        let run = self.runs.len() as u32;
+        let dice = Dice::new(Rng::new(self.rng.next_u64()));
         let mut node = RunningNode::new(run, identity, Cast::Whole, host.disk.clone(), dice, &mut self.queue);
-        (node.clock, node.outgoing) = (host.clock, Some(Vec::new()));
+        node.clock = host.clock;
+        node.outgoing = Some(Vec::new());
         node.remote.store = self.audit.store.clone();
         node.detour_one_in = pick(&mut self.rng, &[0, 30, 3]);
         node.slices_count = self.plan.slices_count;
@@ -278,7 +282,8 @@ impl Cluster {
     pub fn end(&mut self, number: usize) {
         let host = &mut self.hosts[number];
         let Some(node) = host.node.take() else { return };
-        let ((crash, away_ms), run) = (host.doom.take().unwrap_or((Crash::Process, 500)), node.run);
+        let (crash, away_ms) = host.doom.take().unwrap_or((Crash::Process, 500));
+        let run = node.run;
         self.audit.log(format_args!("node {number} is gone for {away_ms} ms: {crash:?}"));
         self.audit.ends(number);
         if host.disk.faults_met() == 0 && !host.disk.is_stopped() {
@@ -289,7 +294,8 @@ impl Cluster {
         host.disk.stop();
         node.abandon();
         host.disk.crash(crash);
-        (host.is_stopping, host.is_dark) = (false, crash == Crash::Machine);
+        host.is_stopping = false;
+        host.is_dark = crash == Crash::Machine;
         host.system_run += u32::from(crash == Crash::Machine);
         self.hang_up_all(run);
         self.after((10 + away_ms) * MS, Step::Boot(number));

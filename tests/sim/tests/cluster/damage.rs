@@ -38,7 +38,8 @@ impl Cluster {
     }
 
     fn values_on(&self, number: usize, key: PartitionKey) -> Values {
-        let (log, mut values) = (&self.log_of(number, key).log, Values::new());
+        let log = &self.log_of(number, key).log;
+        let mut values = Values::new();
         for (base, ..) in log.segments().filter(|(_, size, _)| *size > 0) {
             self.hosts[number].disk.peek(log.dir(), &names::segment_file(base, names::LOG), false, |bytes| {
                 for batch in Batches::new(bytes).map(|batch| batch.expect("it is whole")) {
@@ -110,7 +111,8 @@ fn damage(simulation: &mut Simulation, rng: &mut Rng, key: PartitionKey, number:
                 1 if index > 0 => disk.rot(&path, Vec::clear),
                 _ => disk.rot(&path, |bytes| {
                     // No checksum covers the leader epoch, and `bit_rot` has the other fields of a header.
-                    let (mut at, mut positions) = (0, Vec::new());
+                    let mut at = 0;
+                    let mut positions = Vec::new();
                     for batch in Batches::new(bytes).map_while(Result::ok) {
                         positions.push(at + 21 + rng.below(batch.total_len() as u64 - 21) as usize);
                         at += batch.total_len();
@@ -124,7 +126,8 @@ fn damage(simulation: &mut Simulation, rng: &mut Rng, key: PartitionKey, number:
 }
 
 fn run(seed: u64) -> Report {
-    let (rng, mut values) = (&mut Rng::new(seed), Values::new());
+    let rng = &mut Rng::new(seed);
+    let mut values = Values::new();
     let topic = [Topic::Plain, Topic::Compacted, Topic::Transactional, Topic::Tiered][seed as usize % 4];
     let plan = match topic {
         Topic::Tiered => Plan::offloading(seed, THREE_NODES),
@@ -159,8 +162,8 @@ fn run(seed: u64) -> Report {
 
     let id = simulation.on(|cluster| cluster.audit.image.topic_named(name).expect("it was created").id);
     let key = PartitionKey { topic: id, partition: PartitionIndex(0) };
-    let (brokers, intact) =
-        (Vec::from_iter(plan.brokers.iter().map(|id| *id as usize)), pick(rng, &plan.brokers));
+    let brokers = Vec::from_iter(plan.brokers.iter().map(|id| *id as usize));
+    let intact = pick(rng, &plan.brokers);
     for &number in brokers.iter().filter(|number| **number != intact as usize) {
         damage(&mut simulation, rng, key, number);
     }

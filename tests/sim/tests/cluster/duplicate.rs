@@ -59,7 +59,9 @@ impl Cluster {
     /// Checks the duplicate after each of its events, instead of the audit.
     pub fn check_duplicate(&mut self, Duplicate { original, deadline }: Duplicate) {
         let node = self.hosts.last_mut().and_then(|host| host.node.as_mut()).expect("it lives");
-        let (run, id, fatal) = (node.run, node.identity.id, node.fatal.clone());
+        let run = node.run;
+        let id = node.identity.id;
+        let fatal = node.fatal.clone();
         let registered = self.audit.image.brokers.get(&id).map(|broker| broker.incarnation);
         assert_ne!(registered, Some(node.identity.incarnation), "R11 a duplicate has taken the id {id}");
         for (core, effect) in node.outgoing.replace(Vec::new()).into_iter().flatten() {

@@ -146,7 +146,8 @@ fn check_replacement(seed: u64, (fault, is_controller): (FaultKind, bool)) {
     let mut scene = Scene::new(seed, COMBINED, 3, &[]);
     let controller = scene.simulation.on(|cluster| cluster.audit.controller()).expect("one is elected");
     let victim = BrokerId((controller as i32 + i32::from(!is_controller)) % 3);
-    let (since, leaders) = (scene.now(), [0, 1, 2].map(|index| scene.partition(index).leader));
+    let since = scene.now();
+    let leaders = [0, 1, 2].map(|index| scene.partition(index).leader);
     let is_frozen = matches!(fault, FaultKind::Freeze(_));
     scene.inflict(node(victim), fault, 3_200);
     scene.simulation.pass(3_100);
@@ -277,7 +278,8 @@ fn seeded_slow_syncs_of_the_metadata_log_change_no_partition() {
         let before = scene.epochs();
         for numbers in [0..1, 1..2, 2..3, 0..3] {
             scene.simulation.on(|cluster| {
-                let (latency, until) = (latency_ms * MS, cluster.queue.now() + 2 * latency_ms * MS);
+                let latency = latency_ms * MS;
+                let until = cluster.queue.now() + 2 * latency_ms * MS;
                 for number in numbers.clone() {
                     let node = cluster.hosts[number].node.as_mut().expect("it runs");
                     let dirs = vec![node.identity.metadata_dir.clone()];

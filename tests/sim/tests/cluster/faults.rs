@@ -87,7 +87,8 @@ impl Cluster {
         self.faults_end = self.faults_end.max(until);
         let host = &mut self.hosts[number];
         let node = host.node.as_mut().expect("it was looked at");
-        let (run, mut dirs) = (node.run, host.shape.log_dirs());
+        let run = node.run;
+        let mut dirs = host.shape.log_dirs();
         dirs.push(host.shape.metadata_dir());
         let dir = dirs.swap_remove(self.rng.below(dirs.len() as u64) as usize);
         match fault {

@@ -47,7 +47,8 @@ fn seeded_disks_that_were_full_for_days_can_be_freed() {
 fn run(mut plan: Plan, remedy: Remedy) -> Report {
     let is_abridged = std::env::var_os("DAYS_UNABRIDGED").is_none();
     for node in &mut plan.nodes {
-        (node.dirs, node.own_metadata_dir) = (vec![0], false);
+        node.dirs = vec![0];
+        node.own_metadata_dir = false;
         node.metadata_segment_bytes = is_abridged.then_some(ABRIDGED_SEGMENT_BYTES);
     }
     let mut simulation = Simulation::new(&plan);

@@ -76,7 +76,8 @@ impl Scenario {
             shape.props.extend(settings.iter().map(|(key, value)| (*key, (*value).to_owned())));
             shape.own_metadata_dir = true;
         }
-        let (mut simulation, longest_write_ms) = (Simulation::with_topics(&plan), Rc::new(Cell::new(0)));
+        let mut simulation = Simulation::with_topics(&plan);
+        let longest_write_ms = Rc::new(Cell::new(0));
         simulation.on(|cluster| cluster.net.latency_max = MS);
         simulation.world.borrow_mut().ends_at = u64::MAX;
         for partition in 0..partitions_of(KEPT) {
@@ -181,7 +182,8 @@ fn seeded_disks_that_all_hang_or_are_only_slow_change_no_leader_and_no_isr() {
         ];
         for (settings, nodes, hang, limit_ms) in cases {
             let mut scenario = Scenario::new(seed, settings);
-            let (before, case) = (scenario.epochs(), format!("{settings:?} {nodes:?} {hang:?}"));
+            let before = scenario.epochs();
+            let case = format!("{settings:?} {nodes:?} {hang:?}");
             scenario.hang(nodes, hang, FAULT_MS);
             scenario.simulation.pass(FAULT_MS + 4_000);
             assert_eq!(scenario.epochs(), before, "{case}");
@@ -292,7 +294,8 @@ fn no_probation_keeps_a_partition_at_one_copy() {
 #[test]
 fn probation_grows_with_a_relapse_and_ends_when_the_partition_needs_the_replica() {
     let mut scenario = Scenario::new(1, &[]);
-    let (victim, all) = (scenario.victim(), partitions_of(KEPT));
+    let victim = scenario.victim();
+    let all = partitions_of(KEPT);
     // Each shard and log dir has its own probation. With a hung disk, chance decides which of them relapses.
     let stall_shards = |scenario: &Scenario| {
         scenario.simulation.on(|cluster| {
@@ -319,7 +322,8 @@ fn probation_grows_with_a_relapse_and_ends_when_the_partition_needs_the_replica(
 #[test]
 fn seeded_clusters_with_hung_disks_among_other_faults_keep_their_invariants() {
     crate::sum_up(seeds::run("HUNG", 2, |seed| {
-        let (mut plan, rng) = (Plan::new(seed, FaultProfile::Rough), &mut Rng::new(seed));
+        let mut plan = Plan::new(seed, FaultProfile::Rough);
+        let rng = &mut Rng::new(seed);
         if rng.one_in(2) {
             plan.nodes.iter_mut().for_each(|shape| shape.props.push((FAST.0, FAST.1.to_owned())));
         }
@@ -331,7 +335,8 @@ fn seeded_clusters_with_hung_disks_among_other_faults_keep_their_invariants() {
         for fault in plan.faults.iter_mut().step_by(2).filter(|_| !is_scripted) {
             let hang = FaultKind::HungDisk(Hang::random(rng));
             let freeze = FaultKind::Freeze(Some(rng.below(3) as u16));
-            (fault.kind, fault.for_ms) = (pick(rng, &[hang, hang, freeze]), rng.below(14_000));
+            fault.kind = pick(rng, &[hang, hang, freeze]);
+            fault.for_ms = rng.below(14_000);
         }
         crate::run_plan(plan)
     }));

@@ -104,8 +104,9 @@ fn run_plan(plan: Plan) -> Report {
 /// Prints the totals of all seeds, and asserts that none failed.
 fn sum_up(Outcome { reports, failed }: Outcome<Report>) -> Marks {
     let sum = |count: fn(&Report) -> u64| reports.iter().map(count).sum::<u64>();
-    let (hours, faults, turns) =
-        (sum(|it| it.length_ms) as f64 / 3.6e6, sum(|it| it.faults), sum(|it| it.turns));
+    let hours = sum(|it| it.length_ms) as f64 / 3.6e6;
+    let faults = sum(|it| it.faults);
+    let turns = sum(|it| it.turns);
     let mut marks = Marks::new();
     for (what, count) in reports.iter().flat_map(|report| &report.marks) {
         *marks.entry(what).or_default() += count;
@@ -118,7 +119,8 @@ fn sum_up(Outcome { reports, failed }: Outcome<Report>) -> Marks {
 #[test]
 fn seeded_clusters_under_faults_keep_their_invariants() {
     let outcome = seeds::run("ROUGH", COUNT as u64, |seed| run_seed(seed, FaultProfile::Rough));
-    let (count, marks) = (outcome.reports.len(), sum_up(outcome));
+    let count = outcome.reports.len();
+    let marks = sum_up(outcome);
     for (_, what) in MARKS.iter().filter(|(within, _)| *within <= count) {
         assert!(marks.get(what).is_some_and(|times| *times > 0), "in {count} lives not once: {what}");
     }
@@ -128,7 +130,9 @@ fn seeded_clusters_under_faults_keep_their_invariants() {
 fn seeded_clusters_stay_writable_despite_full_disks() {
     let marks = sum_up(seeds::run("FULL", 4, |seed| {
         let mut plan = Plan::new(seed, FaultProfile::Rough);
-        (plan.faults, plan.length_ms, plan.has_lasting_full_disks) = (Vec::new(), 1_000, true);
+        plan.faults = Vec::new();
+        plan.length_ms = 1_000;
+        plan.has_lasting_full_disks = true;
         plan.nodes.iter_mut().for_each(|node| node.own_metadata_dir = true);
         simulation::run(&plan)
     }));

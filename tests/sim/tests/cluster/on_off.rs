@@ -68,8 +68,8 @@ const STEP_MS: u64 = 50;
 
 impl Fault {
     fn new(seed: u64) -> Self {
-        let (rng, (kind, count, seconds)) =
-            (&mut Rng::new(seed), FAULTS[seed as usize % FAULTS.len()].clone());
+        let rng = &mut Rng::new(seed);
+        let (kind, count, seconds) = FAULTS[seed as usize % FAULTS.len()].clone();
         let first = rng.below(4 - count as u64) as usize;
         let length_ms = 1_000 * seconds.start + rng.below(1_000 * (seconds.end - seconds.start));
         Self { kind, nodes: first..first + count, index: rng.below(6) as usize, length_ms }
@@ -81,7 +81,8 @@ impl Fault {
         let until = cluster.queue.now() + self.length_ms * MS;
         for number in self.nodes.clone() {
             let host = &mut cluster.hosts[number];
-            let (node, mut dirs) = (host.node.as_mut().expect("no node ends"), host.shape.log_dirs());
+            let node = host.node.as_mut().expect("no node ends");
+            let mut dirs = host.shape.log_dirs();
             let dir = dirs[self.index % dirs.len()].clone();
             let is_of_syncs_only = self.kind == Kind::HungSyncs;
             let hang = |dirs| Some(DiskDelay { dirs, is_of_syncs_only, latency: u64::MAX, until });
@@ -138,7 +139,8 @@ fn run(seed: u64, mode: Mode, fault: &Fault) -> (BTreeMap<Waiter, u64>, Report) 
         simulation.add(|client| client.read_in_rack(partition, format!("rack-{}", fault.nodes.start)));
     }
 
-    let (mut times_ms, mut now_ms) = (Vec::new(), 0);
+    let mut times_ms = Vec::new();
+    let mut now_ms = 0;
     // Returns the time and the waits so far.
     let mut pass = |simulation: &mut Simulation, ms: u64| {
         for _ in 0..ms.div_ceil(STEP_MS) {
@@ -169,13 +171,15 @@ fn run(seed: u64, mode: Mode, fault: &Fault) -> (BTreeMap<Waiter, u64>, Report) 
     {
         let world = &mut *simulation.world.borrow_mut();
         // The usual check of the history allows no duplicate at all.
-        let (events, audit) = (std::mem::take(&mut world.notes.events), &mut world.cluster.audit);
+        let events = std::mem::take(&mut world.notes.events);
+        let audit = &mut world.cluster.audit;
         let verdict = on_off::judge(&events, producer, |partition, offset| {
             let key =
                 PartitionKey { topic: world.expected.ids[0], partition: PartitionIndex(partition as i32) };
             audit.committed(key, offset).expect("it was read").epoch
         });
-        let (count, first) = (verdict.violations.len(), verdict.violations.first());
+        let count = verdict.violations.len();
+        let first = verdict.violations.first();
         assert!(count == 0, "M1 {count} violations with {mode:?} in {fault:?}, the first is {first:?}");
         verdict.excused.iter().for_each(|_| audit.mark("a change of leader duplicates or reorders a record"));
     }

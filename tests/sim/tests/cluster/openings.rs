@@ -31,7 +31,8 @@ impl Plan {
 /// Blocks replication and restarts successive leaders. Each replica then has leader epochs that the others
 /// lack, and the first leader, which may be re-elected, has the longest log.
 fn leaders_take_turns(rng: &mut Rng) -> Vec<Fault> {
-    let (mut faults, mut at_ms) = (Vec::new(), 2_000 + rng.below(3_000));
+    let mut faults = Vec::new();
+    let mut at_ms = 2_000 + rng.below(3_000);
     for _ in 0..2 + rng.below(2) {
         faults.push(restart(rng, at_ms, Target::LeaderOf(LOOSE)));
         at_ms += 1_000 + rng.below(1_500);
@@ -47,7 +48,8 @@ fn leaders_take_turns(rng: &mut Rng) -> Vec<Fault> {
 /// A broker leaves its ISRs, rejoins and leaves again. AlterPartition responses are delayed, so leaders see
 /// the changes only in the metadata.
 fn responses_come_late(rng: &mut Rng, brokers: &[i32]) -> Vec<Fault> {
-    let (target, again_ms) = (Target::Node(pick(rng, brokers) as usize), 1_500 + rng.below(2_000));
+    let target = Target::Node(pick(rng, brokers) as usize);
+    let again_ms = 1_500 + rng.below(2_000);
     let for_ms = again_ms + 200 + rng.below(1_000);
     let late = Fault { at_ms: 0, for_ms, target: Target::All, kind: FaultKind::Late(ApiKey::AlterPartition) };
     vec![late, restart(rng, 200, target), restart(rng, again_ms, target)]

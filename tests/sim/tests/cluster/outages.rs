@@ -24,7 +24,9 @@ pub fn plan(controllers_count: usize, nodes_count: usize, is_dynamic: bool) -> P
     };
     let mut plan =
         (0..).map(|seed| Plan::new(seed, FaultProfile::Rough)).find(fits).expect("there is such a layout");
-    (plan.faults, plan.clients, plan.length_ms) = (Vec::new(), vec![Work::Produce(KEPT)], 1_000);
+    plan.faults = Vec::new();
+    plan.clients = vec![Work::Produce(KEPT)];
+    plan.length_ms = 1_000;
     for shape in &mut plan.nodes {
         shape.own_metadata_dir = true;
         shape.props.push(("broker.session.timeout.ms", SESSION_MS.to_string()));
@@ -279,8 +281,8 @@ fn a_broker_only_node_fetches_a_corrupt_metadata_log_again() {
     simulation.inflict(3, FaultKind::Stop, 3_000);
     simulation.pass(2_000);
     simulation.on(|cluster| {
-        let (disk, dir) =
-            (&cluster.hosts[3].disk, cluster.hosts[3].shape.metadata_dir().join("__cluster_metadata-0"));
+        let disk = &cluster.hosts[3].disk;
+        let dir = cluster.hosts[3].shape.metadata_dir().join("__cluster_metadata-0");
         let segments =
             disk.list(&dir).expect("it exists").into_iter().filter(|it| it.name.ends_with(names::LOG));
         let largest = segments.max_by_key(|segment| segment.len).expect("it has one");
@@ -295,7 +297,8 @@ fn a_duplicate_of_any_broker_exits_without_taking_its_id() {
     for number in 0..3 {
         let mut plan = plan(3, 3, true);
         plan.faults = plan.duplicate_a_broker(&mut Rng::new(1));
-        (plan.faults[0].target, plan.length_ms) = (Target::Node(number), plan.faults[0].for_ms + 1_000);
+        plan.faults[0].target = Target::Node(number);
+        plan.length_ms = plan.faults[0].for_ms + 1_000;
         assert_eq!(simulation::run(&plan).marks.get("a duplicate broker exits"), Some(&1));
     }
 }

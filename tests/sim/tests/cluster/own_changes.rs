@@ -15,8 +15,10 @@ const LENGTH_MS: u64 = 6_000;
 
 /// One to four shards a node, an authorizer, and no faults.
 fn plan(seed: u64, layouts: &[(i32, i32, i32)]) -> Plan {
-    let (mut plan, rng) = (Plan::with_layouts(seed, FaultProfile::Rough, layouts), &mut Rng::new(!seed));
-    (plan.faults, plan.length_ms) = (Vec::new(), LENGTH_MS);
+    let mut plan = Plan::with_layouts(seed, FaultProfile::Rough, layouts);
+    let rng = &mut Rng::new(!seed);
+    plan.faults = Vec::new();
+    plan.length_ms = LENGTH_MS;
     for shape in &mut plan.nodes {
         shape.shards = 1 + rng.below(4) as u16;
         shape.props.push(("authorizer.class.name", metadata::authorizer::CLASS.to_owned()));
@@ -46,8 +48,8 @@ fn fault(rng: &mut Rng, nodes_count: usize) -> Fault {
 }
 
 fn run(seed: u64) -> Report {
-    let (mut plan, rng) =
-        (plan(seed, &[(3, 0, 3), (3, 0, 4), (1, 1, 4), (1, 0, 1), (3, 3, 5)]), &mut Rng::new(seed));
+    let mut plan = plan(seed, &[(3, 0, 3), (3, 0, 4), (1, 1, 4), (1, 0, 1), (3, 3, 5)]);
+    let rng = &mut Rng::new(seed);
     plan.faults = (0..seed % 4).map(|_| fault(rng, plan.nodes.len())).collect();
     let mut simulation = Simulation::new(&plan);
     simulation.settle();
@@ -71,7 +73,8 @@ fn run(seed: u64) -> Report {
 #[test]
 fn seeded_brokers_show_the_changes_that_they_have_acknowledged() {
     let outcome = seeds::run("CHANGES", 4, run);
-    let (count, marks) = (outcome.reports.len(), crate::sum_up(outcome));
+    let count = outcome.reports.len();
+    let marks = crate::sum_up(outcome);
     for what in ["a topic", "a new partition", "a config", "an ACL", "a quota", "a user"] {
         assert!(count < 4 || marks.contains_key(&*format!("{what} is used at once")), "not once: {what}");
     }

@@ -197,7 +197,8 @@ impl Plan {
         let rng = &mut Rng::new(seed);
         let (controllers, first_broker, count) = pick(rng, layouts);
         let voters: Vec<Voter> = (0..controllers).map(|id| voter(rng, id)).collect();
-        let (is_synced, dynamic) = (rng.one_in(3), rng.one_in(2));
+        let is_synced = rng.one_in(3);
+        let dynamic = rng.one_in(2);
         let mut props = settings(rng, profile);
         props.extend(is_synced.then(|| ("log.flush.interval.messages", "1".to_owned())));
         let all = |each: fn(i32) -> String| (0..controllers).map(each).collect::<Vec<_>>().join(",");
@@ -227,7 +228,8 @@ impl Plan {
             FaultProfile::Rough => (10_000 + rng.below(35_000), pick(rng, &[2_000, 4_000, 8_000])),
             FaultProfile::Calm => (900_000, 80_000),
         };
-        let (clients, faults) = (clients(rng), faults(rng, nodes.len(), length_ms, apart_ms));
+        let clients = clients(rng);
+        let faults = faults(rng, nodes.len(), length_ms, apart_ms);
         let brokers = (first_broker..count).collect();
         let mut plan = Self {
             seed,
@@ -268,13 +270,15 @@ impl Plan {
     /// The plan without the given clients and faults; clients are numbered first. A nonzero `timing` picks a
     /// new seed for latencies and other run-time choices, and ends the run soon after its last fault.
     pub fn without(&self, parts: &[usize], timing: u64) -> Self {
-        let (mut plan, mut numbers) = (self.clone(), 0..);
+        let mut plan = self.clone();
+        let mut numbers = 0..;
         let mut stays = || numbers.next().is_some_and(|number| !parts.contains(&number));
         plan.clients.retain(|_| stays());
         plan.faults.retain(|_| stays());
         if timing > 0 {
             let over_ms = plan.faults.iter().map(|fault| fault.at_ms + fault.for_ms).max().unwrap_or(0);
-            (plan.seed, plan.length_ms) = (self.seed ^ timing << 48, self.length_ms.min(over_ms + 10_000));
+            plan.seed = self.seed ^ timing << 48;
+            plan.length_ms = self.length_ms.min(over_ms + 10_000);
         }
         plan
     }
@@ -371,7 +375,8 @@ fn faults(rng: &mut Rng, nodes: usize, length_ms: u64, apart_ms: u64) -> Vec<Fau
     let kinds: Vec<u64> = (0..2 + rng.below(8)).map(|_| rng.below(FAULT_KINDS_COUNT)).collect();
     let leader = Target::Leader(rng.below(64) as usize);
     let cues = [Cue::Commits, Cue::Commits, Cue::Leads, Cue::StandsAlone, pick(rng, &CUES), pick(rng, &CUES)];
-    let (mut faults, mut at_ms) = (Vec::new(), rng.below(3_000));
+    let mut faults = Vec::new();
+    let mut at_ms = rng.below(3_000);
     while at_ms < length_ms {
         let target = match rng.below(18) {
             0 => Target::All,

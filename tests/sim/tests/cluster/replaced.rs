@@ -56,7 +56,8 @@ fn run(seed: u64) -> Report {
     simulation.pass(1_000 + rng.below(1_000));
 
     let old = simulation.on(|cluster| cluster.audit.leader_of(KEPT)).expect("it has a leader") as i32;
-    let (one, other) = (old % 3 + 1, (old + 1) % 3 + 1);
+    let one = old % 3 + 1;
+    let other = (old + 1) % 3 + 1;
     let (successor, frozen) = pick(rng, &[(one, other), (other, one)]);
     let frozen_ms = 3_000 + rng.below(3_000);
     simulation.on(|cluster| {

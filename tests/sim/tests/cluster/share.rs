@@ -149,7 +149,8 @@ fn visible_records(world: &World, group: ShareGroup) -> BTreeSet<Record> {
         return records;
     }
     for partition in 0..partitions_of(KEPT) {
-        let (audit, key) = (&world.cluster.audit, world.kept(partition));
+        let audit = &world.cluster.audit;
+        let key = world.kept(partition);
         let is_data = |offset: &i64| audit.committed(key, *offset).is_some_and(|entry| !entry.is_control);
         records
             .extend((0..audit.committed_end(key)).filter(is_data).map(|offset| (partition as u32, offset)));
@@ -190,7 +191,8 @@ fn seeded_share_groups_lose_and_repeat_nothing() {
         };
         run_plan(plan.with_share_group())
     });
-    let (count, marks) = (outcome.reports.len(), sum_up(outcome));
+    let count = outcome.reports.len();
+    let marks = sum_up(outcome);
     for (_, what) in MARKS.iter().filter(|(within, _)| *within <= count) {
         assert!(marks.contains_key(what), "in {count} lives not once: {what}");
     }

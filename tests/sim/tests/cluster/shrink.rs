@@ -13,7 +13,8 @@ const TIMINGS_COUNT: u64 = 12;
 /// The arguments of [`Plan::without`] for the smallest plan found with the same failure. `None` if `plan`
 /// passes.
 pub fn shrink(plan: &Plan) -> Option<(Vec<usize>, u64)> {
-    let (first, mut timing) = (violation(plan)?, 0);
+    let first = violation(plan)?;
+    let mut timing = 0;
     let out = needless(plan.parts_count(), |out| {
         // The last failing timing comes first, because it replays the run up to the first removed part.
         let mut timings = (0..TIMINGS_COUNT).map(|next| (timing + next) % TIMINGS_COUNT);
@@ -33,7 +34,8 @@ pub fn violation(plan: &Plan) -> Option<String> {
 /// The parts that can be removed while the run still `fails`. Tries large ranges first, and late parts first
 /// since they leave earlier events unchanged.
 fn needless(count: usize, mut fails: impl FnMut(&[usize]) -> bool) -> Vec<usize> {
-    let (mut out, mut size) = (Vec::new(), count.div_ceil(2).max(1));
+    let mut out = Vec::new();
+    let mut size = count.div_ceil(2).max(1);
     loop {
         let left: Vec<usize> = (0..count).filter(|part| !out.contains(part)).collect();
         for some in left.rchunks(size) {

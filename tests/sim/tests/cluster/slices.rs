@@ -18,7 +18,8 @@ fn cut(seed: u64, slice: usize, fault: FaultKind) {
     let victim = scenario.simulation.on(|cluster| cluster.audit.leader_of(KEPT)).expect("it is led");
     let met = scenario.simulation.on(|cluster| {
         let node = cluster.hosts[victim].node.as_mut().expect("it runs");
-        (node.slices_count, node.hold.after_slice) = (SLICES_COUNT, Some(slice));
+        node.slices_count = SLICES_COUNT;
+        node.hold.after_slice = Some(slice);
         cluster.hosts[victim].disk.faults_met()
     });
     let has_torn_log = |scenario: &Scenario| {

@@ -73,7 +73,8 @@ impl Plan {
             node.props.retain(|(key, _)| *key != "log.flush.interval.messages");
             node.props.extend(settings.clone());
         }
-        (self.tiers, self.has_lasting_full_disks) = (Some(tiers), false);
+        self.tiers = Some(tiers);
+        self.has_lasting_full_disks = false;
         self
     }
 }

@@ -170,7 +170,8 @@ impl Cluster {
     }
 
     fn arrives(&mut self, conn: usize, thing: SimEvent) {
-        let (client, run) = (self.net.get(conn).client, self.net.get(conn).run);
+        let client = self.net.get(conn).client;
+        let run = self.net.get(conn).run;
         match thing {
             SimEvent::Bytes(..) if !self.net.takes_bytes(conn) => {}
             SimEvent::Gone(_) if !self.net.gone(conn) => {}

@@ -9,7 +9,8 @@ use sim::net::{Net, Piece};
 use sim::queue::Queue;
 
 fn open() -> (Net, Queue, usize) {
-    let (mut net, mut queue) = (Net::new(Dice::new(Rng::new(1))), Queue::default());
+    let mut net = Net::new(Dice::new(Rng::new(1)));
+    let mut queue = Queue::default();
     let number = net.open(&mut queue, 0, 1, 0, 0);
     (net, queue, number)
 }

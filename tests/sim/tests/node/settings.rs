@@ -53,7 +53,8 @@ fn records_survive_a_change_of_shard_count_and_log_dirs() {
             if crash.is_none() {
                 rig.stop();
             }
-            (rig.shape.shards, rig.shape.dirs) = (shards, dirs);
+            rig.shape.shards = shards;
+            rig.shape.dirs = dirs;
             rig.restart();
             for partition in 0..PARTITIONS {
                 assert_eq!(batches(&mut rig, shards - 1, partition), before + 1, "{:?}", rig.shape);

@@ -33,11 +33,13 @@ enum ReplicaState {
 }
 
 pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let (page, sort) = (Page::of(call)?, choice(call, "sort", &["state", "name", "size"])?);
+    let page = Page::of(call)?;
+    let sort = choice(call, "sort", &["state", "name", "size"])?;
     let id = call.required("id")?;
     let unknown = || Failure::not_found(format!("The cluster has no broker {id:.300}."));
     let id: i32 = id.parse().map_err(|_| unknown())?;
-    let (connections, topics) = (context.brokers()?, context.topics()?);
+    let connections = context.brokers()?;
+    let topics = context.topics()?;
     let dirs = context.log_dirs(&connections)?;
     let brokers = with_log_dirs(brokers::list(&connections.registry, &topics.0), &dirs);
     let broker = brokers.get(&id).ok_or_else(unknown)?;

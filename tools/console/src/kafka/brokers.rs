@@ -153,7 +153,9 @@ impl Brokers {
         if before == Health::Probing {
             return;
         }
-        let (pool, security, own) = (Arc::clone(&self.pool), self.security.clone(), address.to_owned());
+        let pool = Arc::clone(&self.pool);
+        let security = self.security.clone();
+        let own = address.to_owned();
         let probe = thread::Builder::new().spawn(move || {
             let result = Connection::connect_with(&own, CLIENT_ID, TIMEOUT, &security)
                 .and_then(|mut connection| connection.versions().map(drop));

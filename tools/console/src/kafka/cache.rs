@@ -53,7 +53,8 @@ const RESPONSES_COUNT_MAX: usize = 8;
 
 impl Responses {
     pub fn get(&self, call: &Call) -> Option<Value> {
-        let (mut responses, now) = (lock(&self.0), Instant::now());
+        let mut responses = lock(&self.0);
+        let now = Instant::now();
         responses.retain(|response| response.expires > now);
         let found =
             responses.iter().find(|response| response.path == call.path && response.query == call.query);
@@ -63,7 +64,8 @@ impl Responses {
     pub fn insert(&self, call: &Call, body: Value, age_max: Duration) {
         let mut responses = lock(&self.0);
         responses.truncate(RESPONSES_COUNT_MAX - 1);
-        let (path, query) = (call.path.clone(), call.query.clone());
+        let path = call.path.clone();
+        let query = call.query.clone();
         responses.push_front(Response { path, query, expires: Instant::now() + age_max, body });
     }
 

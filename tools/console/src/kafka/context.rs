@@ -178,7 +178,8 @@ impl<'a> Context<'a> {
     /// What the brokers and these voters run. Voters are asked seldom, since their listener may reject the
     /// user and log that.
     pub fn software(&mut self, brokers: &Brokers, voters: &[(i32, String)]) -> Result<ByNode, Failure> {
-        let (state, registry) = (Arc::clone(&self.state), &brokers.registry);
+        let state = Arc::clone(&self.state);
+        let registry = &brokers.registry;
         let mut nodes = ByNode::new();
         if !voters.is_empty() {
             let ask = || Ok(Queries::default().and_voters(self.cluster(), registry, voters).wait());

@@ -18,7 +18,8 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let (connections, topics) = (context.brokers()?, context.topics()?);
+    let connections = context.brokers()?;
+    let topics = context.topics()?;
     let mut warnings = Warnings::default();
     let mut voters = Vec::new();
     let quorum = with_short_timeout(context.cluster(), |it| quorum::load_with_voters(it, &mut voters));
@@ -69,7 +70,8 @@ fn unhealthy(degraded: &Degraded<'_>, page: &Page) -> Value {
     let Degraded { offline, under_min_isr, under_replicated, .. } = degraded;
     let lists =
         [("offline", offline), ("under_min_isr", under_min_isr), ("under_replicated", under_replicated)];
-    let (mut rows, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut rows = Vec::new();
+    let mut seen = BTreeSet::new();
     for (state, list) in lists {
         rows.extend(list.iter().filter(|(topic, it)| seen.insert((*topic, it.index))).map(|it| (state, it)));
     }
@@ -87,7 +89,8 @@ pub fn add_node_problems(overview: &mut Value, nodes: Result<Vec<NodeProblems>, 
     if nodes.as_ref().is_err_and(|failure| failure.kind == Kind::Denied) {
         return;
     }
-    let (mut problems, mut warnings) = (Vec::new(), Warnings::default());
+    let mut problems = Vec::new();
+    let mut warnings = Warnings::default();
     for (id, result) in warnings.ok("The problems of this node are unknown", nodes).unwrap_or_default() {
         let mut brokers = overview["brokers"].as_array().into_iter().flatten();
         let is_reported_down = brokers.any(|broker| broker["id"] == id && broker["state"] != "up");

@@ -31,11 +31,13 @@ struct Progress {
 }
 
 pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let (page, broker) = (Page::of(call)?, call.parsed::<i32>("broker")?);
+    let page = Page::of(call)?;
+    let broker = call.parsed::<i32>("broker")?;
     let running = with_short_timeout(context.cluster(), |it| it.reassignments_at(Route::Any, None));
     let mut warnings = Warnings::default();
     let running = warnings.ok("Reassignments between brokers are unknown", running.map_err(Failure::from));
-    let (brokers, topics) = (context.brokers()?, context.topics()?);
+    let brokers = context.brokers()?;
+    let topics = context.topics()?;
     let dirs = context.log_dirs(&brokers)?;
 
     let between_brokers = running.iter().flatten().filter_map(|((topic, index), reassignment)| {

@@ -16,9 +16,11 @@ use protocol::enums::ConfigSource;
 use serde_json::{Value, json};
 
 pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let (page, sort) = (Page::of(call)?, choice(call, "sort", &["name", "partitions", "size"])?);
+    let page = Page::of(call)?;
+    let sort = choice(call, "sort", &["name", "partitions", "size"])?;
     let with_internal = call.parsed("internal")?.unwrap_or(false);
-    let (topics, brokers) = (context.topics()?, context.brokers()?);
+    let topics = context.topics()?;
+    let brokers = context.brokers()?;
     let dirs = context.log_dirs(&brokers)?;
     let mut warnings = Warnings::default();
     dirs.warn("Sizes", &mut warnings);
@@ -32,7 +34,8 @@ pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         "size" => rows.sort_by_cached_key(|topic| dirs.topic_size(topic)),
         _ => {}
     }
-    let (total, rows) = (rows.len(), page.select(rows));
+    let total = rows.len();
+    let rows = page.select(rows);
     let bounds = Bounds::load(&brokers, &rows, &mut warnings);
     let is_current = context.is_current(&dirs, &mut warnings)?;
     let rows: Value = rows.into_iter().map(|topic| summary(topic, &dirs, &bounds, is_current)).collect();
@@ -41,7 +44,8 @@ pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
 
 pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let page = Page::of(call)?;
-    let (topic, brokers) = (context.topic(call.required("name")?)?, context.brokers()?);
+    let topic = context.topic(call.required("name")?)?;
+    let brokers = context.brokers()?;
     let name = topic.name.as_str();
     let mut warnings = Warnings::default();
     let configs = context.cluster().describe_configs(Resource::Topic, name, false).map_err(Failure::from);
@@ -96,7 +100,8 @@ fn summary(topic: &Topic, dirs: &LogDirs, bounds: &Bounds, is_current: bool) -> 
     let partitions = || topic.partitions.iter();
     let total =
         |of: &ByPartition<i64>| sum(partitions().map(|partition| of.get(&topic.name, partition.index)));
-    let (starts, ends) = (total(&bounds.starts), total(&bounds.ends));
+    let starts = total(&bounds.starts);
+    let ends = total(&bounds.ends);
     json!({
         "name": topic.name,
         "internal": topic.is_internal,

@@ -40,7 +40,8 @@ pub struct Hanging {
 }
 
 pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let (page, brokers) = (Page::of(call)?, context.brokers()?);
+    let page = Page::of(call)?;
+    let brokers = context.brokers()?;
     let mut warnings = Warnings::default();
     let open = open(&brokers, &page, &mut warnings);
     if context.topics()?.get("__transaction_state").is_some_and(|it| it.partitions.iter().any(is_offline)) {
@@ -127,7 +128,8 @@ fn find_hanging(
     brokers: &Brokers,
     are_coordinators_up: bool,
 ) -> Result<Hanging, Failure> {
-    let (topics, mut warnings) = (context.topics()?, Warnings::default());
+    let topics = context.topics()?;
+    let mut warnings = Warnings::default();
     let mut rows = overdue(brokers, topics.partitions(), &mut warnings);
     rows.truncate(HANGING_COUNT_MAX);
     if rows.is_empty() {
@@ -158,7 +160,8 @@ fn overdue<'a>(
     partitions: impl IntoIterator<Item = (&'a str, &'a Partition)>,
     warnings: &mut Warnings,
 ) -> Vec<(PartitionName, ProducerState)> {
-    let (leaders, now) = (by_leader(partitions, HANGING_MISSING, warnings), calendar::now());
+    let leaders = by_leader(partitions, HANGING_MISSING, warnings);
+    let now = calendar::now();
     let results =
         brokers.each(&leaders, |connection, partitions| {
             let mut rows = Vec::new();

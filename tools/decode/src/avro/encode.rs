@@ -18,8 +18,10 @@ struct Writer<'a> {
 }
 
 pub fn encode(types: &Types, node: &Node) -> Fit<Encoded> {
-    let (writer, root) = (Writer { types: &types.all, is_default: false }, &types.all[types.root]);
-    let (effort, mut body) = (&mut Effort::default(), Vec::new());
+    let writer = Writer { types: &types.all, is_default: false };
+    let root = &types.all[types.root];
+    let effort = &mut Effort::default();
+    let mut body = Vec::new();
     let mut written = root;
     match &root.shape {
         // At the top level, Confluent's serializers write no length.

@@ -77,7 +77,8 @@ impl Logical {
             Self::LocalTimestamp(unit) => (text.parse::<NaiveDateTime>().ok()?.and_utc(), unit),
             _ => return None,
         };
-        let (nanos, step) = (i64::from(time.timestamp_subsec_nanos()), NANOS / unit);
+        let nanos = i64::from(time.timestamp_subsec_nanos());
+        let step = NANOS / unit;
         let value = i128::from(time.timestamp()) * i128::from(unit) + i128::from(nanos / step);
         value.try_into().ok().filter(|_| nanos < NANOS && nanos % step == 0)
     }

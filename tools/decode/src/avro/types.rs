@@ -86,7 +86,8 @@ struct Parser {
 impl Types {
     pub fn parse(text: &str, references: &[Source]) -> Result<Self, String> {
         with_stack(|| {
-            let (mut parser, mut root) = (Parser::default(), 0);
+            let mut parser = Parser::default();
+            let mut root = 0;
             for text in references.iter().map(|source| source.text.as_str()).chain([text]) {
                 root = parser.add(&Node::parse(&without_comments(text), JSON_DEPTH_MAX)?, "")?;
             }
@@ -270,7 +271,9 @@ fn full_name(name: &str, namespace: &str) -> Result<String, String> {
 }
 
 fn without_comments(text: &str) -> String {
-    let (mut out, mut chars, mut is_in_string) = (String::with_capacity(text.len()), text.chars(), false);
+    let mut out = String::with_capacity(text.len());
+    let mut chars = text.chars();
+    let mut is_in_string = false;
     while let Some(c) = chars.next() {
         let rest = chars.as_str();
         if c == '/' && !is_in_string && rest.starts_with(['/', '*']) {

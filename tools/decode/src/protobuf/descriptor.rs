@@ -114,7 +114,9 @@ impl Linker {
         (message.reserved_name, message.reserved_range) = Default::default();
         for field in &mut message.field {
             self.define(scope_size, field.name())?;
-            (field.options, field.default_value, field.extendee) = (None, None, None);
+            field.options = None;
+            field.default_value = None;
+            field.extendee = None;
         }
         for oneof in &mut message.oneof_decl {
             self.define(scope_size, oneof.name())?;

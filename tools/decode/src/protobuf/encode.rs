@@ -43,7 +43,8 @@ fn fields(own: &MessageDescriptor, node: &Node, is_labelled: bool, effort: &mut 
     let members = node.members().ok_or_else(|| Misfit::expected(&format!("a {}", own.full_name())))?;
     effort.spend(own.fields().len())?;
     effort.spend_on_names(members.iter().map(|(key, _)| key))?;
-    let (mut given, mut oneofs) = (BTreeMap::new(), BTreeMap::new());
+    let mut given = BTreeMap::new();
+    let mut oneofs = BTreeMap::new();
     for (key, node) in members.iter().filter(|(key, _)| !is_labelled || key != TYPE_KEY) {
         let found = own.get_field_by_name(key).or_else(|| own.get_field_by_json_name(key));
         let found = found.ok_or_else(|| Misfit::new(format!("{} has no field {key:?}", own.full_name())))?;
@@ -159,7 +160,8 @@ fn value(kind: &Kind, node: &Node, effort: &mut Effort) -> Fit<Vec<u8>> {
 }
 
 fn well_known(form: &Form, own: &MessageDescriptor, node: &Node, effort: &mut Effort) -> Fit<Vec<u8>> {
-    let (mut out, expected) = (Vec::new(), || Misfit::expected(&format!("a {}", own.full_name())));
+    let mut out = Vec::new();
+    let expected = || Misfit::expected(&format!("a {}", own.full_name()));
     match form {
         Form::Any => {
             let url = node.get(TYPE_KEY).and_then(Node::text).ok_or_else(expected)?;
@@ -175,7 +177,8 @@ fn well_known(form: &Form, own: &MessageDescriptor, node: &Node, effort: &mut Ef
         Form::Timestamp => {
             let time = node.text().and_then(|it| it.parse::<DateTime<Utc>>().ok());
             let time = time.filter(|it| it.timestamp_subsec_nanos() < 1_000_000_000).ok_or_else(expected)?;
-            let (seconds, nanos) = (time.timestamp(), time.timestamp_subsec_nanos() as i32);
+            let seconds = time.timestamp();
+            let nanos = time.timestamp_subsec_nanos() as i32;
             out = Timestamp { seconds, nanos }.encode_to_vec();
         }
         Form::Duration => {

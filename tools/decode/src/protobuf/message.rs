@@ -58,7 +58,8 @@ impl Printer {
     }
 
     pub fn field(self, field: &FieldDescriptor, fields: &Fields<'_>, out: &mut Output) -> Outcome {
-        let (kind, run) = (field.kind(), fields.all(field.number()));
+        let kind = field.kind();
+        let run = fields.all(field.number());
         if !accepts(field, &kind, run) {
             return Err(WRONG_TYPE);
         }

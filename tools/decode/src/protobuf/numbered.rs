@@ -30,7 +30,8 @@ fn object(fields: &Fields<'_>, out: &mut Output) -> Outcome {
 fn value(field: &Field<'_>, out: &mut Output) -> Outcome {
     // Read as floating point, the usual integers are tiny or not a number.
     let is_usual = |number: f64| (1e-9..1e15).contains(&number.abs());
-    let (float, double) = (f32::from_bits(field.bits as u32), f64::from_bits(field.bits));
+    let float = f32::from_bits(field.bits as u32);
+    let double = f64::from_bits(field.bits);
     match field.wire_type {
         WireType::ThirtyTwoBit if is_usual(float.into()) => out.float(float),
         WireType::SixtyFourBit if is_usual(double) => out.double(double),

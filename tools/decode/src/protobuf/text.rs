@@ -30,7 +30,8 @@ pub fn parse(text: &str) -> Result<FileDescriptorProto, String> {
 
 /// Also checks the nesting and the size of names.
 fn without_comments(mut rest: &str) -> Result<String, &'static str> {
-    let (mut out, mut depth) = (String::with_capacity(rest.len()), 0_usize);
+    let mut out = String::with_capacity(rest.len());
+    let mut depth = 0_usize;
     let is_of_name = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '.';
     while let Some(first) = rest.chars().next() {
         let size = match first {

@@ -65,7 +65,8 @@ fn any(
     fields: &Fields<'_>,
     out: &mut Output,
 ) -> Option<Outcome> {
-    let (url, bytes) = (std::str::from_utf8(fields.last(1).bytes).ok()?, fields.last(2).bytes);
+    let url = std::str::from_utf8(fields.last(1).bytes).ok()?;
+    let bytes = fields.last(2).bytes;
     let inner = message.parent_pool().get_message_by_name(url.rsplit('/').next()?)?;
     Some(printer.labelled(url, &inner, bytes, out))
 }

@@ -43,7 +43,8 @@ impl<'a> Field<'a> {
 
 impl<'a> Fields<'a> {
     pub fn split(message: &'a [u8], out: &mut Output) -> Result<Self, Error> {
-        let (mut input, mut fields) = (Input(message), Vec::new());
+        let mut input = Input(message);
+        let mut fields = Vec::new();
         while !input.0.is_empty() {
             let (number, wire_type) = decode_key(&mut input.0).map_err(|_| BAD_TAG)?;
             let field = Field::read(&mut input, wire_type)?;
@@ -73,7 +74,8 @@ impl<'a> Fields<'a> {
 
 /// The bytes up to the tag that ends the group.
 fn group<'a>(input: &mut Input<'a>) -> Result<&'a [u8], Error> {
-    let (start, mut depth) = (input.0, 0_usize);
+    let start = input.0;
+    let mut depth = 0_usize;
     loop {
         let size = start.len() - input.0.len();
         match decode_key(&mut input.0).map_err(|_| BAD_TAG)?.1 {

@@ -81,7 +81,8 @@ fn schemas_that_java_reads_are_read() {
             types.iter().zip('a'..).map(|(it, name)| format!(r#"{{"name": "{name}", "type": {it}}}"#));
         format!(r#"{{"type": "record", "name": "{name}", "fields": [{}]}}"#, Vec::from_iter(fields).join(","))
     };
-    let (plain, namespaced) = (record("X", &["\"int\""]), record("n.X", &["\"boolean\""]));
+    let plain = record("X", &["\"int\""]);
+    let namespaced = record("n.X", &["\"boolean\""]);
     let inner = record("n.Inner", &["\"X\""]);
     for (text, expected) in [
         (record("R", &[&plain, &inner]), r#"{"a":{"a":0},"b":{"a":{"a":0}}}"#),

@@ -53,7 +53,8 @@ fn long_keys_do_not_flood_the_registry() {
     let mut detector = Detector::new("t", Some(Box::new(Strings(10))));
     assert_eq!(shown(detector.key(b"\0\0\0\0\x01\x04ab")), "#1 avro \"ab\"");
     for key in (2..100_i64).map(|id| id << 24) {
-        let (id, shown) = (key >> 24, shown(detector.key(&key.to_be_bytes())));
+        let id = key >> 24;
+        let shown = shown(detector.key(&key.to_be_bytes()));
         let cause = if id < 10 { "Missing.".into() } else { format!("Schema {id} was not looked up") };
         assert!(shown.starts_with(&format!("#{id} int64 {key} {cause}")), "{shown}");
     }

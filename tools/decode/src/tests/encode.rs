@@ -115,7 +115,8 @@ fn encoding_is_bounded_in_depth_and_time() {
 #[test]
 fn long_names_constants_and_patterns_count_against_the_budget() {
     let long = "x".repeat(500_000);
-    let (object, all) = (format!(r#"{{"{long}": 1}}"#), |item: fn(usize) -> String| (0..100).map(item));
+    let object = format!(r#"{{"{long}": 1}}"#);
+    let all = |item: fn(usize) -> String| (0..100).map(item);
     let records = all(|n| format!(r#"{{"type": "record", "name": "R{n}", "fields": []}}"#));
     let union = parse(Format::Avro, &format!("[{}]", Vec::from_iter(records).join(",")));
     assert_misfit(&union, &object, "too large");

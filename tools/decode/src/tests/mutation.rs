@@ -15,7 +15,8 @@ fn mutate<T: Clone>(items: &[T], others: &[T], rng: &mut Rng) -> Vec<T> {
     let mut below = |bound: usize| rng.below(bound as u64) as usize;
     let mut out = items.to_vec();
     for _ in 0..=below(3) {
-        let (index, other) = (below(out.len().max(1)), others[below(others.len())].clone());
+        let index = below(out.len().max(1));
+        let other = others[below(others.len())].clone();
         match below(6) {
             _ if out.is_empty() => out.push(other),
             0 => _ = out.remove(index),
@@ -47,7 +48,8 @@ fn assert_json(text: &str) {
 }
 
 fn check(format: Format, original: &str, payload: &[u8], mutant: impl Fn(&mut Rng) -> String) {
-    let (original, mut parsed_count) = (parse(format, original), 0);
+    let original = parse(format, original);
+    let mut parsed_count = 0;
     for mut rng in seeds() {
         let schema = Schema::parse(format, &mutant(&mut rng), &[]);
         parsed_count += usize::from(schema.is_ok());
@@ -87,7 +89,8 @@ fn mutated_proto_text_does_not_panic() {
 fn mutated_descriptor_does_not_panic() {
     let mut file = protox_parse::parse("", protobuf::SCHEMA).unwrap();
     file.source_code_info = None;
-    let (bytes, base64) = (file.encode_to_vec(), base64::engine::general_purpose::STANDARD);
+    let bytes = file.encode_to_vec();
+    let base64 = base64::engine::general_purpose::STANDARD;
     check(Format::Protobuf, &base64.encode(&bytes), protobuf::PAYLOAD, |rng| {
         base64.encode(mutate_bytes(&bytes, rng))
     });

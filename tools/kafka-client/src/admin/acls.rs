@@ -109,7 +109,8 @@ pub fn delete(cluster: &mut Cluster, pattern: &Pattern, entries: &BTreeSet<Entry
 
 impl fmt::Display for Pattern {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (resource, kind) = (self.resource.name(), self.kind.name());
+        let resource = self.resource.name();
+        let kind = self.kind.name();
         write!(f, "ResourcePattern(resourceType={resource}, name={}, patternType={kind})", self.name)
     }
 }
@@ -117,7 +118,8 @@ impl fmt::Display for Pattern {
 impl fmt::Display for Entry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { principal, host, operation, permission } = self;
-        let (operation, permission) = (operation.name(), permission.name());
+        let operation = operation.name();
+        let permission = permission.name();
         write!(f, "(principal={principal}, host={host}, operation={operation}, permissionType={permission})")
     }
 }

@@ -34,7 +34,8 @@ impl Cluster {
         names: &[impl AsRef<str>],
         mut send: impl FnMut(&mut Connection, &[&str]) -> Result<Entries<T>, Error>,
     ) -> ByName<T> {
-        let (mut pending, mut results) = (distinct(names), ByName::new());
+        let mut pending = distinct(names);
+        let mut results = ByName::new();
         while !pending.is_empty() {
             if let Err(error) =
                 self.call_for_first(call, at, &pending, NAMES_COUNT_MAX, &mut results, &mut send)
@@ -54,7 +55,8 @@ impl Cluster {
         (ids, count_max): (&'a [impl AsRef<str>], usize),
         mut send: impl FnMut(&mut Connection, &[&str], i32) -> Result<Entries<T>, Error>,
     ) -> ByName<T> {
-        let (mut pending, mut results) = (distinct(ids), ByName::new());
+        let mut pending = distinct(ids);
+        let mut results = ByName::new();
         while let Some(first) = pending.first() {
             let mut by_node: BTreeMap<i32, Vec<&str>> = BTreeMap::new();
             let coordinators = self.coordinators(at(first), &pending);
@@ -91,7 +93,8 @@ impl Cluster {
     ) -> Result<(), Exception> {
         loop {
             // The names with a retriable error in the last response.
-            let (mut retried, mut is_too_large) = (Vec::new(), false);
+            let mut retried = Vec::new();
+            let mut is_too_large = false;
             let called = self.call(call, at, |connection| {
                 retried.clear();
                 let pending = names.iter().copied().filter(|name| !results.contains_key(*name));

@@ -196,7 +196,8 @@ impl Cluster {
             let groups = ids.iter().map(|&id| id.into()).collect();
             let request = DescribeGroupsRequest { groups, include_authorized_operations: false };
             let groups = connection.call_highest(&request)?.groups.into_iter().map(|group| {
-                let (id, protocol) = (group.group_id.to_string(), &*group.protocol_type);
+                let id = group.group_id.to_string();
+                let protocol = &*group.protocol_type;
                 let described = |()| match protocol {
                     "" | "consumer" => Ok(Described::of_classic(&group, node, &|_, _| true)),
                     _ => Err(Exception::argument(format!(

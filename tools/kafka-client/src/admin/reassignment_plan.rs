@@ -25,7 +25,8 @@ const ANY: &str = "any";
 
 pub fn decode(file: &Value) -> Result<Raw, Exception> {
     json::check_version(file)?;
-    let (mut partitions, mut dirs) = (Vec::new(), Dirs::new());
+    let mut partitions = Vec::new();
+    let mut dirs = Dirs::new();
     let none = Value::Array(Vec::new());
     for row in json::elements(file.get("partitions").unwrap_or(&none))? {
         let name = (json::text(row, "topic")?, json::int(row, "partition")?);

@@ -188,7 +188,8 @@ impl Cluster {
                     .collect();
             }
             let topics = connection.call_highest(&request)?.responses.into_iter().map(|topic| {
-                let (code, message) = (topic.error_code, topic.error_message.as_deref());
+                let code = topic.error_code;
+                let message = topic.error_message.as_deref();
                 let result = if Some(code) == retried {
                     checked(code, message).map(Ok)
                 } else {

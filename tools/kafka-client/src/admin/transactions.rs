@@ -78,7 +78,8 @@ fn descriptions(cluster: &mut Cluster, ids: &[impl AsRef<str>]) -> ByName<Descri
 
 fn described(state: &TransactionState<'_>) -> Result<Result<Described, Exception>, client::Error> {
     if let Err(exception) = entry_result(state.error_code, None)? {
-        let (id, is_absent) = (&state.transactional_id, exception.is("TransactionalIdNotFound"));
+        let id = &state.transactional_id;
+        let is_absent = exception.is("TransactionalIdNotFound");
         let why = format!(
             "DescribeTransactions request for transactionalId `{id}` failed because the ID could not be found"
         );

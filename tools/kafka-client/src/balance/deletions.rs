@@ -29,7 +29,8 @@ struct Dir {
 impl Deletions {
     /// Describes each disk above the limit as it will be after its pending deletions.
     pub(super) fn anticipate(&mut self, mut cluster: Cluster, percent_max: u8, now_ms: u64) -> Cluster {
-        let (sizes, mut earlier) = (replica_bytes(&cluster), std::mem::take(&mut self.0));
+        let sizes = replica_bytes(&cluster);
+        let mut earlier = std::mem::take(&mut self.0);
         for broker in &mut cluster.brokers {
             for (index, dir) in broker.dirs.iter_mut().enumerate() {
                 let key = (broker.id, dir.path.clone());
@@ -59,7 +60,8 @@ impl Dir {
         let pending_bytes_max = self.decreases.iter().map(|(_, bytes)| *bytes).fold(0, u64::saturating_add);
         let pending_bytes = self.pending_bytes.saturating_add(other_bytes).saturating_sub(self.other_bytes);
         self.pending_bytes = pending_bytes.min(pending_bytes_max);
-        (self.replica_bytes, self.other_bytes) = (replica_bytes, other_bytes);
+        self.replica_bytes = replica_bytes;
+        self.other_bytes = other_bytes;
     }
 }
 

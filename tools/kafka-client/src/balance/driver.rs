@@ -133,7 +133,8 @@ impl Driver {
             Task::Decommission(_) => Priority::Urgent,
             Task::Cancel(_) => Priority::Forced,
         };
-        let (lease, history) = (Lease::new(name, priority), History::default());
+        let lease = Lease::new(name, priority);
+        let history = History::default();
         Self { settings, task, saved: None, lease, history, events: Vec::new(), run: Run::default() }
     }
 
@@ -209,7 +210,8 @@ impl Driver {
 
     /// Alike log dirs may prove to be separate disks once the moves have filled them, so a plan is partial.
     fn preview(&self, plan: fn(&Cluster, &Goals) -> Plan, snapshot: &Snapshot, denials: &Denials) -> Plan {
-        let (mut cluster, goals) = (self.history.describe(snapshot, denials, false, 0), self.goals(snapshot));
+        let mut cluster = self.history.describe(snapshot, denials, false, 0);
+        let goals = self.goals(snapshot);
         let shared = plan(&cluster, &goals);
         let dirs = cluster.brokers.iter_mut().flat_map(|broker| &mut broker.dirs);
         let is_guess = dirs.filter_map(|dir| dir.volume.take()).count() > 0 && goals.leaving.is_empty();
@@ -223,7 +225,8 @@ impl Driver {
         goals.leaving.extend(&snapshot.record.leaving);
         if let Task::Decommission(brokers) = &self.task {
             goals.leaving.extend(brokers);
-            (goals.scope, goals.replace_offline_after_ms) = (Scope::Evacuate, None);
+            goals.scope = Scope::Evacuate;
+            goals.replace_offline_after_ms = None;
         }
         goals.leaving.sort_unstable();
         goals.leaving.dedup();
@@ -239,7 +242,8 @@ impl Driver {
         let Some(snapshot) = self.observe(admin, record, now_ms)? else {
             return Ok((State::Incomplete, vec![SUPERSEDED.to_owned()]));
         };
-        let (mut work, hands_back) = (Work::default(), self.hands_back(&snapshot));
+        let mut work = Work::default();
+        let hands_back = self.hands_back(&snapshot);
         if hands_back {
             self.run.progress.hand_over();
             work.brokers = self.run.brokers.due(&self.task, &snapshot);
@@ -339,7 +343,8 @@ impl Driver {
             return Ok(Some(snapshot));
         }
         if self.run.denials_read_ms.is_none_or(|ms| now_ms.saturating_sub(ms) >= DENIALS_AGE_MS_MAX) {
-            (self.run.denials, self.run.denials_read_ms) = (admin.denials()?, Some(now_ms));
+            self.run.denials = admin.denials()?;
+            self.run.denials_read_ms = Some(now_ms);
         }
         if self.settings.traffic_window_ms.is_some_and(|ms| self.history.traffic.is_due(ms, now_ms)) {
             self.measure(admin, &snapshot, now_ms);
@@ -351,7 +356,8 @@ impl Driver {
     /// Whether a decommission has emptied its brokers, and the moves in flight are left to the driver that it
     /// has interrupted.
     fn hands_back(&self, snapshot: &Snapshot) -> bool {
-        let (brokers, moves) = (self.task.leaving(), &snapshot.record.moves);
+        let brokers = self.task.leaving();
+        let moves = &snapshot.record.moves;
         let is_own = |it: &RecordedMove| matches!(it.planned.reason, Reason::Decommission(id) if brokers.contains(&id));
         self.lease.has_live_rival()
             && !brokers.is_empty()
@@ -385,7 +391,8 @@ impl Driver {
     fn review_moves(&mut self, snapshot: &Snapshot, now_ms: u64) -> Work {
         let mut work = Work::default();
         self.run.progress.retain_recorded(snapshot);
-        let (is_cancelling, mut settings) = (matches!(self.task, Task::Cancel(_)), self.settings.clone());
+        let is_cancelling = matches!(self.task, Task::Cancel(_));
+        let mut settings = self.settings.clone();
         if is_cancelling {
             // The moves may have been started under any limit.
             settings.set_disk_limit(100);
@@ -480,7 +487,8 @@ impl Driver {
 
     /// Whether a decommission cannot succeed and has nothing to repair, so that it starts nothing.
     fn is_blocked(&self, snapshot: &Snapshot) -> bool {
-        let (brokers, queue) = (self.task.leaving(), &self.run.queue);
+        let brokers = self.task.leaving();
+        let queue = &self.run.queue;
         let is_repaired = |id: &i32| {
             snapshot.record.leaving.contains(id)
                 || queue.pending().iter().any(|planned| planned.from.contains(id) && !planned.to.contains(id))

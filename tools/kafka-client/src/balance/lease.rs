@@ -115,7 +115,8 @@ impl Lease {
         let rival = self.watch_others(record, if is_forced { 0 } else { EXPIRY_MS }, now_ms);
         let own = record.drivers.get(&self.name).cloned().unwrap_or_default();
         self.stored.extend(&own);
-        let (is_claimed, is_current) = (own.contains(&CLAIM), own.contains(&self.beat));
+        let is_claimed = own.contains(&CLAIM);
+        let is_current = own.contains(&self.beat);
         match (self.role, rival) {
             (Role::Holder, _) if !is_claimed => self.release(admin).map(|()| Claim::Lost),
             (Role::Holder, Some(rival)) if self.yields_to(&rival, record) => {
@@ -139,7 +140,8 @@ impl Lease {
         if self.role == Role::Observer {
             self.beat = self.beat.max(self.stored.last().copied().unwrap_or(0)).saturating_add(CLAIM_GAP);
         }
-        (self.role, self.renewed_ms) = (Role::Claimant, now_ms);
+        self.role = Role::Claimant;
+        self.renewed_ms = now_ms;
         self.stored.extend([CLAIM, self.beat]);
         let own = [CLAIM, self.beat].map(|beat| self.entry(beat).set());
         record::write(admin, self.evictions.iter().cloned().chain(own))
@@ -164,7 +166,8 @@ impl Lease {
         self.stored.insert(self.beat);
         let old = self.stored.difference(&kept).map(|beat| self.entry(*beat).delete());
         record::write(admin, old.chain([self.entry(self.beat).set()]))?;
-        (self.stored, self.renewed_ms) = (kept, now_ms);
+        self.stored = kept;
+        self.renewed_ms = now_ms;
         Ok(())
     }
 

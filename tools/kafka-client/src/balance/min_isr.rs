@@ -18,7 +18,8 @@ pub struct MinIsrCheck(BTreeSet<(String, usize)>);
 impl MinIsrCheck {
     /// Warns once for each topic and replication factor. A topic whose configs are denied is skipped.
     pub fn warning(&mut self, admin: &mut dyn Admin, planned: &Move) -> Result<Option<String>, Exception> {
-        let (topic, factor) = (&planned.topic, planned.from.len());
+        let topic = &planned.topic;
+        let factor = planned.from.len();
         let key = (topic.clone(), factor);
         if added(planned).next().is_none() || self.0.contains(&key) {
             return Ok(None);

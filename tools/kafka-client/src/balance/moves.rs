@@ -114,7 +114,8 @@ pub(super) fn cancel(
     recorded: &RecordedMove,
     why: &str,
 ) -> Result<Option<Event>, Exception> {
-    let (planned, name) = (&recorded.planned, recorded.name());
+    let planned = &recorded.planned;
+    let name = recorded.name();
     let mut error = None;
     for id in future_replicas(planned, snapshot) {
         if let Some(path) = path_of(snapshot, id, snapshot.log(id, &name)) {

@@ -86,7 +86,8 @@ impl Progress {
         });
         let obstacle = obstacle(planned, snapshot, settings.goals.disk_percent_max);
         if remaining_bytes < tracked.remaining_bytes_min || obstacle.is_some() {
-            (tracked.remaining_bytes_min, tracked.advanced_ms) = (remaining_bytes, now_ms);
+            tracked.remaining_bytes_min = remaining_bytes;
+            tracked.advanced_ms = now_ms;
         }
         if copied_bytes != tracked.status.copied_bytes {
             tracked.grown_ms = now_ms;
@@ -160,7 +161,8 @@ fn copy_on(broker: i32, name: &PartitionName, snapshot: &Snapshot) -> Option<Log
 
 /// The bytes copied and the bytes left, over all targets.
 fn sizes(planned: &Move, snapshot: &Snapshot) -> (u64, u64) {
-    let (name, targets) = (name(planned), targets(planned));
+    let name = name(planned);
+    let targets = targets(planned);
     let source = snapshot.partition(&name).and_then(|now| snapshot.log(now.leader, &name));
     let total = source.map_or(planned.bytes, |log| log.size_bytes.saturating_mul(targets.len() as u64));
     let copied = sum(targets.iter().filter_map(|id| copy_on(*id, &name, snapshot)).map(|log| log.size_bytes));
@@ -169,7 +171,8 @@ fn sizes(planned: &Move, snapshot: &Snapshot) -> (u64, u64) {
 
 /// A cause that is certain without waiting.
 fn obstacle(planned: &Move, snapshot: &Snapshot, disk_percent_max: u8) -> Option<Stall> {
-    let (name, targets) = (name(planned), targets(planned));
+    let name = name(planned);
+    let targets = targets(planned);
     let is_full = |id: &i32| {
         copy_on(*id, &name, snapshot).and_then(|log| snapshot.dirs(*id).get(log.dir)).is_some_and(|dir| {
             let used_bytes = dir.total_bytes.saturating_sub(dir.usable_bytes);

@@ -79,9 +79,12 @@ impl Queue {
             let Plan { moves, later, problems, warnings, .. } =
                 plan(&Goals { unfinished, ..basis.goals.clone() });
             self.later_reasons = later.iter().map(|planned| planned.reason).collect();
-            (self.pending, self.problems, self.given_up) = (moves, problems, Vec::new());
+            self.pending = moves;
+            self.problems = problems;
+            self.given_up = Vec::new();
             self.warnings = warnings;
-            (self.basis, self.planned_ms) = (Some(basis), now_ms);
+            self.basis = Some(basis);
+            self.planned_ms = now_ms;
         }
         self.pending.retain(|planned| {
             let may_retry =
@@ -126,7 +129,8 @@ impl Queue {
         let recorded: BTreeSet<PartitionName> =
             snapshot.record.moves.iter().map(RecordedMove::name).collect();
         let startable = self.pending.iter().filter(|planned| {
-            let (name, brokers) = (name(planned), busy_brokers(planned, snapshot));
+            let name = name(planned);
+            let brokers = busy_brokers(planned, snapshot);
             let taken = |id: &i32| used.get(id).map_or(0, |used| used[class(planned)]);
             let may_start = !recorded.contains(&name)
                 && !self.is_backing_off(&name, now_ms)
@@ -190,7 +194,8 @@ impl Queue {
 
     pub(super) fn problems(&self) -> Vec<String> {
         let given_up = self.given_up.first().map(|name| {
-            let (count, cause) = (self.given_up.len(), &self.failures[name].cause);
+            let count = self.given_up.len();
+            let cause = &self.failures[name].cause;
             format!("{count} of the moves failed {ATTEMPTS_MAX} times, such as {}: {cause}", shown(name))
         });
         self.problems.iter().map(Problem::to_string).chain(given_up).collect()

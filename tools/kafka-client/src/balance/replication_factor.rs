@@ -43,7 +43,8 @@ pub fn with_replication_factor(
         if now.leader < 0 {
             return Err(Exception::kafka("LeaderNotAvailable", format!("{topic}-{} is offline.", now.index)));
         }
-        let (name, mut replicas) = ((topic.to_owned(), now.index), now.replicas.clone());
+        let name = (topic.to_owned(), now.index);
+        let mut replicas = now.replicas.clone();
         while replicas.len() < factor {
             let candidates = totals.keys().copied().filter(|id| !replicas.contains(id));
             let best = candidates.min_by_key(|id| (in_rack(&replicas, id), counts[id], totals[id]));

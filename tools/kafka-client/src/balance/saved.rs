@@ -55,7 +55,8 @@ impl SavedPlan {
                 "No plan was saved: replicas are being moved. Wait for those moves, or cancel them.",
             ));
         }
-        let (moves, is_partial) = (plan.moves.clone(), plan.is_partial);
+        let moves = plan.moves.clone();
+        let is_partial = plan.is_partial;
         Ok(Self { cluster_id, disk_percent_max, moves, is_partial, basis: basis(snapshot) })
     }
 
@@ -220,7 +221,8 @@ fn with_copies(
     snapshot: &Snapshot,
     limit: u8,
 ) -> Result<Reserved, String> {
-    let (name, mut reserved) = (name(planned), reserved.clone());
+    let name = name(planned);
+    let mut reserved = reserved.clone();
     let sizes = planned.from.iter().filter_map(|id| snapshot.log(*id, &name)).map(|log| log.size_bytes);
     let size_bytes = sizes.max().unwrap_or(0);
     for id in targets(planned) {

@@ -70,7 +70,8 @@ impl Snapshot {
         // An idle broker can outlive its last disk. Without log dirs, the planner would set it no limit.
         disks.retain(|_, disks| !disks.dirs.is_empty());
         let listed = if_available(admin.topic_names())?;
-        let (reassignments, topics) = (admin.list_reassignments()?, admin.metadata(None)?);
+        let reassignments = admin.list_reassignments()?;
+        let topics = admin.metadata(None)?;
         let mut snapshot =
             Self { record, brokers, topics, hidden_topics: BTreeSet::new(), reassignments, disks };
         let stored = snapshot.disks.values().flat_map(|disks| disks.logs.keys());
@@ -279,7 +280,8 @@ impl Snapshot {
         let Reassignment { replicas, adding, removing } =
             self.reassignments.get(&name).cloned().unwrap_or_else(at_rest);
         let replicas = replicas.into_iter().map(|broker| {
-            let (log, future) = (self.log(broker, &name), self.future_log(broker, &name));
+            let log = self.log(broker, &name);
+            let future = self.future_log(broker, &name);
             planner::Replica {
                 broker,
                 in_sync: now.isr.contains(&broker),
@@ -316,7 +318,8 @@ impl Disks {
             });
             for topic in &result.topics {
                 let logs = topic.partitions.iter().map(|log| {
-                    let (size_bytes, has_hole) = (bytes(log.partition_size), log.first_hole_offset >= 0);
+                    let size_bytes = bytes(log.partition_size);
+                    let has_hole = log.first_hole_offset >= 0;
                     ((log.partition_index, log.is_future_key), Log { dir, size_bytes, has_hole })
                 });
                 disks.logs.entry(topic.name.to_string()).or_default().extend(logs);

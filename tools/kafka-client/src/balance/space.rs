@@ -106,7 +106,8 @@ impl Space {
             a.total_bytes == b.total_bytes && b.used_bytes - a.used_bytes <= a.total_bytes / DRIFT_DIVISOR
         };
         for alike in all.chunk_by(is_alike) {
-            let (first, last) = (&alike[0], &alike[alike.len() - 1]);
+            let first = &alike[0];
+            let last = &alike[alike.len() - 1];
             let log_bytes = alike.iter().map(|it| it.log_bytes).fold(0, u64::saturating_add);
             let is_shared = alike.len() > 1 && is_alike(first, last);
             let shared_bytes = last.used_bytes.checked_sub(log_bytes).filter(|_| is_shared);
@@ -158,7 +159,8 @@ pub(super) fn volume_of(snapshot: &Snapshot, broker: i32, index: usize) -> Optio
     all.sort_unstable();
     let mut chunks = all.chunk_by(|a, b| a.0 == b.0 && b.1 - a.1 <= a.0 / DRIFT_DIVISOR);
     let alike = chunks.find(|alike| alike.len() > 1 && alike.iter().any(|it| it.2 == index))?;
-    let ((size, free, first), log_bytes) = (alike[0], snapshot.log_bytes(broker));
+    let (size, free, first) = alike[0];
+    let log_bytes = snapshot.log_bytes(broker);
     let sum = alike.iter().map(|it| log_bytes[it.2]).fold(free, u64::saturating_add);
     (sum.saturating_sub(size) <= size / DRIFT_DIVISOR).then_some(first)
 }

@@ -72,7 +72,8 @@ pub(super) fn find_unthrottled(
     admin: &mut dyn Admin,
     in_flight: &[&RecordedMove],
 ) -> Result<Vec<[RecordedMove; 2]>, Exception> {
-    let (mut lists, mut found) = (BTreeMap::new(), Vec::new());
+    let mut lists = BTreeMap::new();
+    let mut found = Vec::new();
     for &recorded in in_flight.iter().filter(|recorded| added(&recorded.planned).next().is_some()) {
         let topic = &recorded.planned.topic;
         if !lists.contains_key(topic) {
@@ -147,7 +148,8 @@ fn rate_changes(Snapshot { record, .. }: &Snapshot, starting: &[Move], settings:
             LOG_DIRS_RATE => planned.dirs.iter().any(|(id, _)| planned.from.contains(id)),
             _ => added(planned).next().is_some(),
         });
-        let (own, now) = (record.own_rates[index], record.rates[index]);
+        let own = record.own_rates[index];
+        let now = record.rates[index];
         // A value that the broker hides counts as unchanged.
         let is_foreign = now.is_some_and(|now| own.is_none() || now.is_some_and(|now| Some(now) != own));
         let wanted = (is_needed && !is_foreign).then_some(settings.throttle_bytes_per_second);

@@ -80,8 +80,8 @@ impl Assignor {
             for partition in 0..count {
                 let owner = match self {
                     Self::Range => {
-                        let (share, extra) =
-                            (count / subscribers.len() as i32, count % subscribers.len() as i32);
+                        let share = count / subscribers.len() as i32;
+                        let extra = count % subscribers.len() as i32;
                         // The first `extra` members have one more than the others.
                         let of_larger = extra * (share + 1);
                         subscribers[if partition < of_larger {

@@ -94,7 +94,8 @@ impl ClassicMember {
 
     fn send_next(&mut self, cluster: &mut Cluster, topics: &BTreeMap<String, i32>) -> Result<(), Exception> {
         let instance_id = || self.instance_id.clone().map(Into::into);
-        let (group, member_id) = (self.coordinator.group.clone(), self.member_id.clone());
+        let group = self.coordinator.group.clone();
+        let member_id = self.member_id.clone();
         match self.state {
             State::Unjoined => {
                 self.joined_for.clone_from(topics);
@@ -165,7 +166,8 @@ impl ClassicMember {
             }
             Err(code) => return self.on_error(code),
         };
-        (self.member_id, self.generation) = (joined.member_id.clone(), joined.generation);
+        self.member_id = joined.member_id.clone();
+        self.generation = joined.generation;
         let assignments = if joined.is_leader { self.assign(cluster, &joined)? } else { Vec::new() };
         let request = SyncGroupRequest {
             group_id: self.coordinator.group.clone().into(),
@@ -279,7 +281,8 @@ impl ClassicMember {
         if self.member_id.is_empty() || self.instance_id.is_some() {
             return;
         }
-        let (group, member_id) = (self.coordinator.group.clone(), self.member_id.clone());
+        let group = self.coordinator.group.clone();
+        let member_id = self.member_id.clone();
         if self.coordinator.is_in_flight() {
             self.coordinator.disconnect();
         }

@@ -109,7 +109,8 @@ impl Consumer {
                 _ => -1,
             };
             if leader != part.leader {
-                (part.leader, part.is_in_flight) = (leader, false);
+                part.leader = leader;
+                part.is_in_flight = false;
             }
             if leader < 0 {
                 self.leaders_due = Some(Instant::now() + ABSENT_INTERVAL);
@@ -266,7 +267,9 @@ impl Consumer {
     /// Waits for a response from a leader or the coordinator, or for the next timer.
     pub(super) fn wait(&mut self, at_most: Duration) -> Result<(), Exception> {
         let now = Instant::now();
-        let (mut polled, mut interests, mut until) = (Vec::new(), Vec::new(), now + at_most);
+        let mut polled = Vec::new();
+        let mut interests = Vec::new();
+        let mut until = now + at_most;
         for (node, link) in &self.links {
             match link.node_connection {
                 NodeConnection::Connecting(_) => until = until.min(now + CONNECT_POLL_INTERVAL),
@@ -358,7 +361,8 @@ impl Consumer {
             // The partition has no record at or after the timestamp.
             (ErrorCode::None, Payload::Offset(..0)) => part.begins_at_end = true,
             (ErrorCode::None, Payload::Offset(offset)) => {
-                (part.fetch_at, part.consumed) = (Some(offset), Some(offset));
+                part.fetch_at = Some(offset);
+                part.consumed = Some(offset);
             }
             (ErrorCode::None, Payload::Records { bytes, aborted }) => {
                 if !bytes.is_empty() {
@@ -396,7 +400,8 @@ impl Consumer {
     /// Schedules a metadata refresh, since the leader may have changed.
     fn forget_leader(&mut self, leader: i32) {
         for part in self.assigned.iter_mut().filter(|part| part.leader == leader) {
-            (part.leader, part.is_in_flight) = (-1, false);
+            part.leader = -1;
+            part.is_in_flight = false;
         }
         self.leaders_due = Some(Instant::now() + LEADERS_INTERVAL);
     }

@@ -157,7 +157,8 @@ impl CoordinatorClient {
             return Ok(true);
         }
         if self.lookup.is_none() {
-            let (mut cluster, group) = (cluster.fork(&[]), self.group.clone());
+            let mut cluster = cluster.fork(&[]);
+            let group = self.group.clone();
             self.lookup = Some(std::thread::spawn(move || find(&mut cluster, &group)));
         }
         let Some(found) = self.lookup.take_if(|lookup| lookup.is_finished()) else { return Ok(false) };
@@ -213,7 +214,8 @@ impl CoordinatorClient {
         &mut self,
         read: impl for<'r> FnOnce(R::Response<'r>) -> T,
     ) -> Option<Result<T, ErrorCode>> {
-        let (connection, response_deadline) = (self.connection.as_mut()?, self.response_deadline?);
+        let connection = self.connection.as_mut()?;
+        let response_deadline = self.response_deadline?;
         let response = match connection.push().and_then(|()| connection.pull()) {
             Ok(true) => connection.recv::<R>().map(read),
             Ok(false) if Instant::now() < response_deadline => return None,
@@ -239,12 +241,14 @@ impl CoordinatorClient {
         {
             sockets::wait(&[wanted], until.saturating_duration_since(Instant::now()));
         }
-        (self.connection, self.response_deadline) = (None, None);
+        self.connection = None;
+        self.response_deadline = None;
     }
 
     /// Drops the connection. The coordinator is looked up again after a backoff.
     pub fn disconnect(&mut self) {
-        (self.connection, self.response_deadline) = (None, None);
+        self.connection = None;
+        self.response_deadline = None;
         self.due = Instant::now() + RETRY_BACKOFF;
     }
 

@@ -198,7 +198,9 @@ impl Consumer {
         self.queue.retain(|fetched| fetched.topic != topic || fetched.partition != partition);
         if let Some(part) = self.assigned.iter_mut().find(|part| part.at.0 == topic && part.at.1 == partition)
         {
-            (part.fetch_at, part.consumed, part.queued) = (Some(offset), Some(offset), 0);
+            part.fetch_at = Some(offset);
+            part.consumed = Some(offset);
+            part.queued = 0;
         }
     }
 

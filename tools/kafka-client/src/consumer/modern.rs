@@ -189,7 +189,8 @@ impl ConsumerMember {
     fn on_error(&mut self, code: i16, message: Option<&str>) -> Result<Option<Change>, Exception> {
         match ErrorCode::try_from(code).unwrap_or(ErrorCode::UnknownServerError) {
             ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch => {
-                (self.epoch, self.reported) = (0, None);
+                self.epoch = 0;
+                self.reported = None;
                 self.coordinator.due = Instant::now();
                 let had_partitions = !std::mem::take(&mut self.owned).is_empty();
                 Ok(had_partitions.then_some(Change::Lost))

@@ -34,7 +34,8 @@ impl Consumer {
         }
         let committed = match (&self.membership, &self.config.group) {
             (Some(membership), Some(group)) => {
-                let (group, member_info) = (group.clone(), membership.member_info());
+                let group = group.clone();
+                let member_info = membership.member_info();
                 self.committed(&group, &member_info, &unknown)?
             }
             _ => BTreeMap::new(),
@@ -43,7 +44,8 @@ impl Consumer {
             let offset = committed.get(&part.at).copied().unwrap_or(-1);
             part.committed = Some(offset);
             if offset >= 0 {
-                (part.fetch_at, part.consumed) = (Some(offset), Some(offset));
+                part.fetch_at = Some(offset);
+                part.consumed = Some(offset);
             }
         }
         Ok(())
@@ -100,7 +102,8 @@ impl Consumer {
                     name: (*name).into(),
                     partition_indexes: rows.clone(),
                 });
-                (request.group_id, request.topics) = (group.into(), Some(topics.collect()));
+                request.group_id = group.into();
+                request.topics = Some(topics.collect());
             }
             let response = connection.call(&request, version)?;
             checked(response.error_code, None)?;

@@ -98,7 +98,8 @@ impl Fetched {
     /// The offset after the last complete batch, which is the next fetch offset.
     #[must_use]
     pub fn end(&self) -> Offset {
-        let (mut rest, mut end) = (&self.bytes[self.at..], self.next);
+        let mut rest = &self.bytes[self.at..];
+        let mut end = self.next;
         while let Ok(batch) = MixedBatch::parse(rest) {
             rest = &rest[batch.total_len()..];
             end = end.max(batch.last_offset().plus(1));

@@ -20,7 +20,8 @@ pub struct FetchSession {
 impl FetchSession {
     /// Reduces a full request to what has changed since the previous one.
     pub fn apply(&mut self, request: &mut FetchRequest<'_>) {
-        (request.session_id, request.session_epoch) = (self.id, self.epoch);
+        request.session_id = self.id;
+        request.session_epoch = self.epoch;
         let offsets = request.topics.iter().map(|topic| {
             let offsets = topic.partitions.iter().map(|row| (row.partition, row.fetch_offset));
             (topic.topic.to_string(), offsets.collect())
@@ -36,7 +37,8 @@ impl FetchSession {
             !topic.partitions.is_empty()
         });
         for (topic, rest) in previous.into_iter().filter(|(_, rest)| !rest.is_empty()) {
-            let (topic, partitions) = (topic.into(), rest.into_keys().collect());
+            let topic = topic.into();
+            let partitions = rest.into_keys().collect();
             request.forgotten_topics_data.push(ForgottenTopic { topic, partitions, ..Default::default() });
         }
     }

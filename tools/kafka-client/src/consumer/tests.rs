@@ -102,7 +102,8 @@ fn check_session(steps: Vec<(&'static str, FetchResponse<'static>)>) {
         request.reply(response)
     });
     let mut consumer = consumer(&servers, partitions(2), &[]).with_fetch_sessions();
-    let (deadline, mut seen) = (soon(), Vec::new());
+    let deadline = soon();
+    let mut seen = Vec::new();
     while seen.len() < expected.len() && Instant::now() < deadline {
         consumer.poll(Instant::now() + Duration::from_millis(10)).unwrap();
         seen.extend(requests.try_iter());

@@ -28,7 +28,8 @@ pub fn unconfirmed(
     moving: &Reassignments,
     broker: i32,
 ) -> (BTreeSet<PartitionName>, Option<Exception>) {
-    let (mut names, timeout) = (hosted(now, moving, broker), cluster.timeout().min(CONFIRM_TIMEOUT));
+    let mut names = hosted(now, moving, broker);
+    let timeout = cluster.timeout().min(CONFIRM_TIMEOUT);
     let topics = match cluster.with_timeout(timeout, |cluster| cluster.topics_at(Route::Live(broker), None)) {
         Ok(topics) => topics,
         Err(error) => return (names, Some(error)),

@@ -73,7 +73,9 @@ pub fn drain(
         _ => {}
     }
     saved.brokers.insert(broker);
-    let (mut is_saved, mut unrecorded, mut grace_period) = (false, None, Duration::ZERO);
+    let mut is_saved = false;
+    let mut unrecorded = None;
+    let mut grace_period = Duration::ZERO;
     let led = loop {
         let moving = reassignments(cluster)?;
         let mut led = partitions(cluster)?;
@@ -150,9 +152,11 @@ pub fn restore(
     end: Instant,
     progress: &mut dyn FnMut(usize),
 ) -> Result<Report, Exception> {
-    let (mut saved, mut backoff_count) = (load_for_restore(cluster, broker, file)?, 0);
+    let mut saved = load_for_restore(cluster, broker, file)?;
+    let mut backoff_count = 0;
     loop {
-        let (moving, now) = (reassignments(cluster)?, partitions(cluster)?);
+        let moving = reassignments(cluster)?;
+        let now = partitions(cluster)?;
         let others = overlap::align(cluster, broker, &mut saved, file, &now)?;
         let mut targets = saved.orders.clone();
         targets.values_mut().for_each(|replicas| replicas.sort_by_key(|id| others.contains(id)));
@@ -249,7 +253,8 @@ pub fn drained_brokers(
     brokers: impl IntoIterator<Item = i32>,
     dir: &Path,
 ) -> Result<BTreeSet<i32>, Exception> {
-    let (records, mut drained) = (record::read(cluster).unwrap_or_default(), BTreeSet::new());
+    let records = record::read(cluster).unwrap_or_default();
+    let mut drained = BTreeSet::new();
     for broker in brokers {
         let path = dir.join(file_name(broker));
         let is_drained = records.contains_key(&broker)
@@ -278,7 +283,8 @@ fn reassignments(cluster: &mut Cluster) -> Result<BTreeMap<PartitionName, Reassi
 
 fn load_for_restore(cluster: &mut Cluster, broker: i32, file: &str) -> Result<DrainFile, Exception> {
     let saved = read_file(cluster, file)?;
-    let (has_file, mut saved) = (saved.is_some(), saved.unwrap_or_default());
+    let has_file = saved.is_some();
+    let mut saved = saved.unwrap_or_default();
     if !saved.orders.is_empty() && !saved.orders.values().any(|replicas| replicas.contains(&broker)) {
         return Err(Exception::terse(format!("{file} names no replica on broker {broker}. Check --broker.")));
     }
@@ -305,7 +311,8 @@ fn read_file(cluster: &mut Cluster, file: &str) -> Result<Option<DrainFile>, Exc
     if !Path::new(file).exists() {
         return Ok(None);
     }
-    let (saved, id) = (DrainFile::read(file)?, cluster.id()?);
+    let saved = DrainFile::read(file)?;
+    let id = cluster.id()?;
     match saved.other_cluster(&id) {
         Some(other) => Err(Exception::terse(format!(
             "{file} is from a drain in cluster {other:?}, and this is cluster {id:?}. Check --bootstrap-server and --file."
@@ -345,7 +352,8 @@ fn save(
     saved: &mut DrainFile,
     file: &str,
 ) -> Result<Option<String>, Exception> {
-    (saved.cluster_id, saved.is_recorded) = (Some(cluster.id()?), false);
+    saved.cluster_id = Some(cluster.id()?);
+    saved.is_recorded = false;
     saved.write(file)?;
     if let Err(error) = record::write(cluster, broker, Some(&saved.orders)) {
         return Ok(Some(format!(

@@ -24,9 +24,11 @@ pub fn align(
     now: &Partitions,
 ) -> Result<BTreeSet<i32>, Exception> {
     let path = |id| Path::new(file).with_file_name(file_name(id)).to_string_lossy().into_owned();
-    let (mut records, cluster_id) = (record::read(cluster).ok(), cluster.id()?);
+    let mut records = record::read(cluster).ok();
+    let cluster_id = cluster.id()?;
     let shares_file = |id| own.brokers.contains(&id);
-    let (mut others, mut drains) = (BTreeSet::new(), BTreeMap::new());
+    let mut others = BTreeSet::new();
+    let mut drains = BTreeMap::new();
     let ids: BTreeSet<i32> = now.values().flat_map(|partition| &partition.replicas).copied().collect();
     for id in ids.into_iter().filter(|id| *id != broker) {
         let local = DrainFile::read(&path(id)).ok().filter(|saved| {

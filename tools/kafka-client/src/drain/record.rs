@@ -74,7 +74,9 @@ fn keys(cluster: &mut Cluster) -> Result<BTreeSet<String>, Exception> {
 
 fn encode(broker: i32, orders: &Assignment) -> BTreeSet<String> {
     let marker = format!("{PREFIX}{broker}");
-    let (mut keys, mut key, mut last_topic) = (BTreeSet::new(), marker.clone(), None);
+    let mut keys = BTreeSet::new();
+    let mut key = marker.clone();
+    let mut last_topic = None;
     for ((topic, index), replicas) in orders {
         if last_topic.replace(topic) != Some(topic) {
             key += &format!("/{}", topic.replace('.', DOT));
@@ -93,7 +95,8 @@ fn encode(broker: i32, orders: &Assignment) -> BTreeSet<String> {
 /// `None` for any other config.
 fn decode(key: &str) -> Option<(i32, Assignment)> {
     let mut topics = key.strip_prefix(PREFIX)?.split('/');
-    let (broker, mut orders) = (topics.next()?.parse().ok()?, Assignment::new());
+    let broker = topics.next()?.parse().ok()?;
+    let mut orders = Assignment::new();
     for topic in topics {
         let (name, partitions) = topic.split_once(':')?;
         for partition in partitions.split(':') {

@@ -30,7 +30,8 @@ pub enum Run {
 impl Balancing {
     /// While a driver holds the lease, this waits for its next heartbeat, at most twice the client's timeout.
     pub fn load(cluster: &mut Cluster) -> Result<Self, Exception> {
-        let (first, start) = (Record::read(cluster)?, Instant::now());
+        let first = Record::read(cluster)?;
+        let start = Instant::now();
         let mut record = first.clone();
         let is_unchanged = |record: &Record| !record.drivers.is_empty() && record.drivers == first.drivers;
         while is_unchanged(&record) && start.elapsed() < SILENCE_MAX.min(cluster.timeout().saturating_mul(2))

@@ -153,11 +153,12 @@ fn of_log_dir(id: i32, dir: &LogDir) -> Option<Problem> {
     const FREE_BYTES_CRITICAL: i64 = 100 * MIB;
     let path = &dir.path;
     if let Some(error) = &dir.error {
-        let (title, cause) =
-            (format!("A log directory of broker {id} is offline"), format!("{path}: {error}"));
+        let title = format!("A log directory of broker {id} is offline");
+        let cause = format!("{path}: {error}");
         return Some(Problem { severity: Severity::Critical, kind: "log_dir_offline", title, cause });
     }
-    let (total, usable) = (dir.total_bytes?, dir.usable_bytes?);
+    let total = dir.total_bytes?;
+    let usable = dir.usable_bytes?;
     (usable < total / 100 * FREE_PERCENT_MIN).then(|| Problem {
         severity: if usable < FREE_BYTES_CRITICAL { Severity::Critical } else { Severity::Warning },
         kind: "disk_full",
@@ -412,7 +413,8 @@ mod tests {
         let is_named = |isr: &[i32], fenced: &[i32]| {
             let state = |id| if fenced.contains(&id) { State::Fenced } else { State::Up };
             let brokers = [1, 2, 3].map(|id| (id, Broker { state: state(id), ..Broker::default() })).into();
-            let (replicas, isr) = (vec![1, 2, 3], isr.to_vec());
+            let replicas = vec![1, 2, 3];
+            let isr = isr.to_vec();
             let partition = Partition { index: 0, error_code: 0, leader: 1, leader_epoch: 0, replicas, isr };
             let mut degraded = Degraded::find(&[]);
             degraded.under_replicated.push(("t", &partition));
@@ -449,7 +451,8 @@ mod tests {
     fn no_leader_is_named_for_a_follower_that_lags_behind_several() {
         let brokers = [1, 2, 3].map(|id| (id, Broker { state: State::Up, ..Broker::default() })).into();
         let partitions = [1, 2].map(|leader| {
-            let (replicas, isr) = (vec![leader, 3], vec![leader]);
+            let replicas = vec![leader, 3];
+            let isr = vec![leader];
             Partition { index: leader, error_code: 0, leader, leader_epoch: 0, replicas, isr }
         });
         let mut degraded = Degraded::find(&[]);
@@ -461,7 +464,8 @@ mod tests {
     #[test]
     fn disk_full_severity_depends_on_free_space() {
         let severity = |usable_mib: i64| {
-            let (total_bytes, usable_bytes) = (Some(100_000 << 20), Some(usable_mib << 20));
+            let total_bytes = Some(100_000 << 20);
+            let usable_bytes = Some(usable_mib << 20);
             let dir = LogDir { total_bytes, usable_bytes, ..LogDir::default() };
             of_log_dir(1, &dir).map(|problem| problem.severity)
         };

@@ -20,7 +20,8 @@ pub fn load(cluster: &mut Cluster) -> Result<Quorum, Exception> {
 pub fn load_with_voters(cluster: &mut Cluster, voters: &mut Vec<(i32, String)>) -> Result<Quorum, Exception> {
     let response = cluster.call("describeMetadataQuorum", Route::Any, describe)?;
     for (id, listener) in response.nodes.iter().filter_map(|it| Some((it.node_id, it.listeners.first()?))) {
-        let (host, port) = (listener.host.trim_matches(['[', ']']), listener.port);
+        let host = listener.host.trim_matches(['[', ']']);
+        let port = listener.port;
         voters.push((
             id,
             if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") },

@@ -35,9 +35,11 @@ impl Queries {
     /// Asks the unfenced brokers.
     #[must_use]
     pub fn of_brokers(cluster: &Cluster, registry: &Registry) -> Self {
-        let (mut queries, timeout) = (Self::default(), cluster.timeout());
+        let mut queries = Self::default();
+        let timeout = cluster.timeout();
         for (&id, broker) in registry.brokers.iter().filter(|(_, broker)| !broker.is_fenced) {
-            let (address, security) = (address(broker), cluster.security().clone());
+            let address = address(broker);
+            let security = cluster.security().clone();
             queries.start(id, move || {
                 identify(&mut Connection::connect_with(&address, CLIENT_ID, timeout, &security).ok()?).ok()
             });

@@ -67,7 +67,8 @@ impl Status {
         };
         let registry = Registry::load(cluster)?;
         let pending = query_brokers(cluster, &registry)?;
-        let (queries, mut voters) = (Queries::of_brokers(cluster, &registry), Vec::new());
+        let queries = Queries::of_brokers(cluster, &registry);
+        let mut voters = Vec::new();
         let quorum = quorum::load_with_voters(cluster, &mut voters);
         let queries = queries.and_voters(cluster, &registry, &voters);
         let mut status = Self { quorum: quorum.as_ref().ok().cloned(), ..Self::default() };

@@ -88,7 +88,8 @@ impl ProducerConfig {
             }
             _ => {}
         }
-        let (linger, request) = (ms(props, "linger.ms", 5)?, ms(props, "request.timeout.ms", 30_000)?);
+        let linger = ms(props, "linger.ms", 5)?;
+        let request = ms(props, "request.timeout.ms", 30_000)?;
         let delivery = ms(props, "delivery.timeout.ms", 120_000)?;
         if delivery < linger + request && text(props, "delivery.timeout.ms").is_some() {
             let why = "delivery.timeout.ms should be equal to or larger than linger.ms + request.timeout.ms";

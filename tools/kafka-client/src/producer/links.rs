@@ -134,7 +134,8 @@ impl<M> Producer<M> {
     }
 
     fn take_batches(&mut self, leader: i32, now: Instant) -> Vec<InFlightBatch<M>> {
-        let (mut batches, mut size) = (Vec::new(), 0);
+        let mut batches = Vec::new();
+        let mut size = 0;
         for (topic_index, topic) in self.topics.iter_mut().enumerate() {
             for (index, partition) in topic.partitions.iter_mut().enumerate() {
                 if partition.leader != leader || !partition.may_send(now) {
@@ -194,7 +195,8 @@ impl<M> Producer<M> {
 
     /// Handles the responses that arrive by `until`. `now` is when the turn began.
     pub(super) fn poll_responses(&mut self, now: Instant, mut until: Instant) {
-        let (mut waiting, mut wanted) = (Vec::new(), Vec::new());
+        let mut waiting = Vec::new();
+        let mut wanted = Vec::new();
         if self.metadata.is_in_flight() {
             until = until.min(now + CONNECT_POLL_INTERVAL);
         }
@@ -358,8 +360,10 @@ impl<M> Producer<M> {
         what: &str,
         attempts: u32,
     ) -> String {
-        let (topic, number) = (&self.topics[sent.topic], self.counts.requests);
-        let (name, index) = (&topic.name, topic.partitions[sent.partition].index);
+        let topic = &self.topics[sent.topic];
+        let number = self.counts.requests;
+        let name = &topic.name;
+        let index = topic.partitions[sent.partition].index;
         let why = match error {
             Error::Kafka { code, message } => {
                 let name = ErrorCode::try_from(*code).unwrap_or(ErrorCode::UnknownServerError).name();

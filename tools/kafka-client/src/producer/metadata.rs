@@ -112,7 +112,8 @@ impl<M> Producer<M> {
         if self.metadata.is_in_flight() || self.topics.is_empty() || now < self.metadata.requested_at + age {
             return;
         }
-        (self.metadata.is_stale, self.metadata.requested_at) = (false, now);
+        self.metadata.is_stale = false;
+        self.metadata.requested_at = now;
         // Connected brokers are tried first, since they are most likely alive.
         let up = self.links.iter().filter(|(_, link)| link.is_connected()).map(|(node, _)| node);
         let servers: Vec<String> = up.filter_map(|node| self.metadata.nodes.get(node).cloned()).collect();

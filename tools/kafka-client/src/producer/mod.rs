@@ -357,7 +357,8 @@ impl<M> Producer<M> {
         let count = topic.partitions.len();
         if let Some(wanted) = record.partition {
             return usize::try_from(wanted).ok().filter(|&index| index < count).ok_or_else(|| {
-                let (name, ms) = (&topic.name, self.config.block_time_max.as_millis());
+                let name = &topic.name;
+                let ms = self.config.block_time_max.as_millis();
                 let why = format!(
                     "Partition {wanted} of topic {name} with partition count {count} is not present in metadata after \
                      {ms} ms."

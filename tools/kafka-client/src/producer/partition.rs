@@ -96,7 +96,8 @@ impl<M> Partition<M> {
     /// Closes the open batch and returns its size. `closed` counts the producer's records in closed batches.
     pub fn close(&mut self, closed: &mut u64) -> usize {
         let Some(OpenBatch { builder, marks, begun }) = self.open.take() else { return 0 };
-        let (order, bytes) = (*closed, builder.finish());
+        let order = *closed;
+        let bytes = builder.finish();
         *closed += marks.len() as u64;
         let size = bytes.len();
         self.full.push_back(Batch { order, bytes, marks, begun, tries: 0, is_part: false, stamp: None });
@@ -124,14 +125,16 @@ impl<M> Partition<M> {
     /// Dequeues the next batch, and assigns its sequence if the producer is idempotent.
     pub fn take(&mut self) -> Option<Batch<M>> {
         let mut batch = self.full.pop_front()?;
-        (self.is_draining, self.backoff_until) = (false, None);
+        self.is_draining = false;
+        self.backoff_until = None;
         self.in_flight += 1;
         batch.tries += 1;
         self.sent_as = self.identity_of(&batch);
         if let Some(identity) = self.sent_as
             && batch.stamp.is_none_or(|stamp| stamp.generation != self.generation)
         {
-            let (sequence, generation) = (self.next_sequence, self.generation);
+            let sequence = self.next_sequence;
+            let generation = self.generation;
             batch.put_stamp(Stamp { identity, sequence, generation });
             self.next_sequence = add_sequence(self.next_sequence, batch.marks.len());
         }
@@ -141,7 +144,8 @@ impl<M> Partition<M> {
     /// Requeues a batch for a retry.
     pub fn requeue(&mut self, batch: Batch<M>, backoff_until: Instant) {
         self.insert(batch);
-        (self.is_draining, self.backoff_until) = (true, Some(backoff_until));
+        self.is_draining = true;
+        self.backoff_until = Some(backoff_until);
     }
 
     fn insert(&mut self, batch: Batch<M>) {
@@ -171,7 +175,9 @@ impl<M> Partition<M> {
 
     /// Switches to a new producer id or epoch. Sequences restart at 0.
     pub fn identify(&mut self, identity: Identity) {
-        (self.identity, self.next_sequence, self.is_known) = (Some(identity), 0, false);
+        self.identity = Some(identity);
+        self.next_sequence = 0;
+        self.is_known = false;
     }
 
     pub fn on_acknowledged(&mut self, batch: &Batch<M>) {
@@ -201,7 +207,8 @@ impl<M> Batch<M> {
         let is_transactional = BatchView::parse(&self.bytes).is_ok_and(|view| view.is_transactional());
         let mut marks = self.marks.into_iter();
         let mut parts = Vec::new();
-        let (mut from, mut size) = (0, 0);
+        let mut from = 0;
+        let mut size = 0;
         for at in 1..=records.len() {
             size += size_of(&records[at - 1]);
             if records.get(at).is_some_and(|next| size + size_of(next) <= size_max) {
@@ -227,7 +234,8 @@ impl<M> Batch<M> {
                 part.put_stamp(Stamp { sequence: add_sequence(stamp.sequence, from), ..stamp });
             }
             parts.push(part);
-            (from, size) = (at, 0);
+            from = at;
+            size = 0;
         }
         parts
     }

@@ -105,7 +105,8 @@ fn unresponsive_broker_delays_only_its_own_partitions() {
 
 #[test]
 fn metadata_comes_from_another_broker_when_the_bootstrap_server_is_down() {
-    let (produce_count, (sender, asked)) = (AtomicUsize::new(0), channel());
+    let produce_count = AtomicUsize::new(0);
+    let (sender, asked) = channel();
     let servers = brokers(2, &[0], move |request| match (request.node, request.key) {
         (0, ApiKey::Produce) => {
             produce_count.fetch_add(1, SeqCst);
@@ -136,7 +137,8 @@ fn message_too_large_splits_the_batch() {
             if view.record_count() > 2 {
                 return ErrorCode::MessageTooLarge.code();
             }
-            let (sequence, count) = (view.base_sequence(), view.record_count());
+            let sequence = view.base_sequence();
+            let count = view.record_count();
             if next.compare_exchange(sequence, sequence + count, SeqCst, SeqCst).is_err() {
                 return ErrorCode::OutOfOrderSequenceNumber.code();
             }

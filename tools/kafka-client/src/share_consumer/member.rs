@@ -72,7 +72,8 @@ impl Member {
             ErrorCode::None => {
                 let interval_ms = u64::try_from(response.heartbeat_interval_ms).unwrap_or(0).max(1);
                 self.coordinator.due = Instant::now() + Duration::from_millis(interval_ms);
-                (self.epoch, self.needs_assignment) = (response.member_epoch, false);
+                self.epoch = response.member_epoch;
+                self.needs_assignment = false;
                 let Some(assignment) = response.assignment else { return Ok(false) };
                 let topics = assignment.topic_partitions.iter();
                 self.assignment = topics

@@ -170,7 +170,8 @@ impl ShareConsumer {
     /// the group.
     pub fn close(mut self, at_most: Duration) -> Vec<Completion> {
         let until = Instant::now() + at_most;
-        (self.leaders_due, self.leaders_request) = (None, None);
+        self.leaders_due = None;
+        self.leaders_request = None;
         self.member.stop_heartbeats();
         while self.sessions.values().any(Session::is_open) && Instant::now() < until {
             self.send_acknowledgements(true);
@@ -200,7 +201,8 @@ impl ShareConsumer {
                 .filter(|(_, session)| matches!(session.node_connection, NodeConnection::Connected(..)));
             let servers: Vec<String> =
                 connected.filter_map(|(node, _)| self.addresses.get(node).cloned()).collect();
-            let (cluster, topics) = (self.cluster.fork(&servers), vec![self.topic.clone()]);
+            let cluster = self.cluster.fork(&servers);
+            let topics = vec![self.topic.clone()];
             self.leaders_request =
                 Some(MetadataLookup::begin(cluster, topics, self.config.common.may_create_topics));
         }

@@ -256,7 +256,8 @@ impl ShareConsumer {
     /// Waits for a response or for whatever is due first, and handles the responses that are complete.
     pub(super) fn wait(&mut self, mut until: Instant) -> Result<(), Exception> {
         let now = Instant::now();
-        let (mut nodes, mut wanted) = (Vec::new(), Vec::new());
+        let mut nodes = Vec::new();
+        let mut wanted = Vec::new();
         for (node, session) in &self.sessions {
             match session.node_connection {
                 NodeConnection::Connecting(_) => until = until.min(now + CONNECT_POLL_INTERVAL),

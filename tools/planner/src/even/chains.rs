@@ -82,7 +82,8 @@ impl Search {
 
     /// A chain from `source` to a member with at least two fewer, last step first.
     fn find(&mut self, spread: &Spread, goal: Option<usize>, source: usize) -> Option<Vec<Step>> {
-        let (counts, may_fit) = (spread.counts(goal), spread.may_fit());
+        let counts = spread.counts(goal);
+        let may_fit = spread.may_fit();
         let mut queue = VecDeque::from([Visit { node: source, topic: goal, level: None, link: None }]);
         self.reached[source] = true;
         while let Some(visit) = queue.pop_front() {

@@ -52,7 +52,8 @@ impl Graph {
     /// The vertices of the nodes come first, then those of each topic, then the hub.
     fn relax_all(&mut self, spread: &Spread, excluded: &BTreeSet<usize>) {
         for topic in 0..spread.model.topics.len() {
-            let (first, counts) = ((topic + 1) * spread.held.len(), spread.counts(Some(topic)));
+            let first = (topic + 1) * spread.held.len();
+            let counts = spread.counts(Some(topic));
             for &node in &spread.members {
                 self.relax(node, first + node, (1 - 2 * i64::from(counts[node]), 0, 0), None);
                 for partition in spread.held_by(node, Some(topic)).filter(|held| !excluded.contains(held)) {

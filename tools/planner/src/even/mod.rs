@@ -196,7 +196,8 @@ impl<'m, 'a> Spread<'m, 'a> {
         let mut moved = false;
         while let Some(from) = self.fullest(topic, &sources) {
             let offers = offers[from].get_or_insert_with(|| self.cheapest_last(from, topic));
-            let (counts, totals) = (self.counts(topic), self.counts(None));
+            let counts = self.counts(topic);
+            let totals = self.counts(None);
             let step = std::iter::from_fn(|| offers.pop()).find_map(|partition| {
                 let mut best = None;
                 let improves = self.improves(topic, partition, from);
@@ -226,7 +227,8 @@ impl<'m, 'a> Spread<'m, 'a> {
 
     /// The fullest of `sources`, if it has at least two more than some member.
     fn fullest(&self, topic: Option<usize>, sources: &[usize]) -> Option<usize> {
-        let (counts, totals) = (self.counts(topic), self.counts(None));
+        let counts = self.counts(topic);
+        let totals = self.counts(None);
         let fullest = sources.iter().copied().max_by_key(|&node| (counts[node], totals[node]))?;
         self.members.iter().any(|&node| counts[node] + 2 <= counts[fullest]).then_some(fullest)
     }
@@ -289,7 +291,8 @@ impl<'m, 'a> Spread<'m, 'a> {
 
     /// Whether a step to a node makes `topic`, or the totals, more even, and the unit's own topic no less so.
     fn improves(&self, topic: Option<usize>, partition: usize, from: usize) -> impl Fn(&usize) -> bool {
-        let (counts, own) = (self.counts(topic), self.counts(Some(self.model.placements[partition].topic)));
+        let counts = self.counts(topic);
+        let own = self.counts(Some(self.model.placements[partition].topic));
         move |&to| counts[to] + 2 <= counts[from] && own[to] < own[from]
     }
 

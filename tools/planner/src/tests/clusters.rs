@@ -73,7 +73,8 @@ pub fn fail_dir(cluster: &mut Cluster, id: BrokerId) {
 pub fn topics(rng: &mut Rng, count: u64, brokers_count: u64, factors: &[u64]) -> Vec<Topic> {
     let topic = |number| {
         let factor = factors[rng.below(factors.len() as u64) as usize].min(brokers_count);
-        let (scale, partitions_count) = (rng.below(12), if rng.one_in(4) { 1 } else { 1 + rng.below(14) });
+        let scale = rng.below(12);
+        let partitions_count = if rng.one_in(4) { 1 } else { 1 + rng.below(14) };
         let internal = rng.one_in(5);
         let place = |index| {
             let mut free: Vec<BrokerId> = (0..brokers_count as BrokerId).collect();
@@ -97,7 +98,8 @@ pub fn troubled(rng: &mut Rng) -> (Cluster, Goals) {
     let letters = ["-", "-", "ab", "abc", "aaabc", "abcde", "ab-"][rng.below(7) as usize].as_bytes();
     let racks: String =
         (0..count).map(|_| letters[rng.below(letters.len() as u64) as usize] as char).collect();
-    let (topics_count, in_use) = (1 + rng.below(6), count - rng.below(2));
+    let topics_count = 1 + rng.below(6);
+    let in_use = count - rng.below(2);
     let mut cluster =
         Cluster { brokers: brokers(&racks), topics: topics(rng, topics_count, in_use, &[1, 2, 3, 3, 4]) };
     for broker in &mut cluster.brokers {
@@ -146,12 +148,15 @@ pub fn troubled(rng: &mut Rng) -> (Cluster, Goals) {
 
 /// Also puts each replica in a log dir, and adds its size to that dir's `total_bytes`.
 fn disturb(rng: &mut Rng, partition: &mut Partition, brokers: &mut [Broker]) {
-    (partition.bytes_per_second, partition.pinned) = (Some((1 << 20) / (1 + rng.below(40))), rng.one_in(20));
+    partition.bytes_per_second = Some((1 << 20) / (1 + rng.below(40)));
+    partition.pinned = rng.one_in(20);
     if let [first, .., last] = &mut partition.replicas[..]
         && rng.one_in(20)
     {
-        (partition.adding, partition.removing) = (vec![first.broker], vec![last.broker]);
-        (first.in_sync, first.size_bytes) = (false, first.size_bytes / 2);
+        partition.adding = vec![first.broker];
+        partition.removing = vec![last.broker];
+        first.in_sync = false;
+        first.size_bytes = first.size_bytes / 2;
     }
     for replica in &mut partition.replicas {
         let broker = &mut brokers[replica.broker as usize];

@@ -39,7 +39,8 @@ fn turn_retention(rng: &mut Rng, cluster: &mut Cluster, segment_bytes: u64) {
 /// Few partitions on unequal disks with other data, with even counts. No disk comes near the limit. Also
 /// returns the size of a segment.
 fn mixed(rng: &mut Rng) -> (Cluster, u64) {
-    let (count, dirs_count) = (1 + rng.below(5), 1 + rng.below(3));
+    let count = 1 + rng.below(5);
+    let dirs_count = 1 + rng.below(3);
     let factor = 1 + rng.below(count.min(3));
     let mut brokers = brokers(&"-".repeat(count as usize));
     for broker in &mut brokers {
@@ -59,8 +60,8 @@ fn mixed(rng: &mut Rng) -> (Cluster, u64) {
     };
     let partitions = (0..partitions_count).map(place).collect();
     let topics = vec![Topic { name: "t".into(), partitions, ..Topic::default() }];
-    let (mut cluster, segment_bytes) =
-        (Cluster { brokers, topics }, [0, 50, 200][rng.below(3) as usize] * MIB);
+    let mut cluster = Cluster { brokers, topics };
+    let segment_bytes = [0, 50, 200][rng.below(3) as usize] * MIB;
     turn_retention(rng, &mut cluster, segment_bytes);
     (cluster, segment_bytes)
 }
@@ -159,7 +160,9 @@ fn replicas_that_catch_up_on_alike_disks_force_no_move() {
     for index in 0..8 {
         let mut partition = partition(index, &[0, 1], 250 * MIB);
         let returned = &mut partition.replicas[1];
-        (returned.in_sync, returned.size_bytes, returned.dir) = (false, 0, Some(index as usize % 4));
+        returned.in_sync = false;
+        returned.size_bytes = 0;
+        returned.dir = Some(index as usize % 4);
         cluster.topics[0].partitions.push(partition);
     }
     let planned = plan(&cluster, &Goals::default());

@@ -165,7 +165,8 @@ fn leaders_are_not_reordered_onto_a_drained_broker_or_beside_a_cordoned_one() {
     check(&cluster, &Goals::default(), &["t-0 to [1, 0]: even out leaders"]);
     cluster.brokers[1].cordoned = true;
     check(&cluster, &Goals::default(), &[]);
-    (cluster.brokers[1].state, cluster.brokers[1].cordoned) = (BrokerState::Drained, false);
+    cluster.brokers[1].state = BrokerState::Drained;
+    cluster.brokers[1].cordoned = false;
     check(&cluster, &Goals::default(), &[]);
 }
 
@@ -253,7 +254,8 @@ fn cordoned_or_unregistered_replica_goes_in_the_same_move_or_is_reported() {
         ("----", false, format!("cannot empty broker 0: {rejected} unregistered broker 1 (t-0)")),
     ] {
         let mut cluster = cluster(racks, &[(&[0, 1, 2], 10)]);
-        (cluster.brokers[1].cordoned, cluster.brokers[1].unregistered) = (is_cordoned, !is_cordoned);
+        cluster.brokers[1].cordoned = is_cordoned;
+        cluster.brokers[1].unregistered = !is_cordoned;
         if !is_cordoned {
             fence(&mut cluster, 1);
         }
@@ -326,7 +328,8 @@ fn leaders_traffic_is_levelled_without_a_copy() {
 fn burst_is_shown_and_moves_nothing() {
     let mut cluster = cluster("--", &[(&[0], 1), (&[0], 1), (&[1], 1), (&[1], 1)]);
     for partition in &mut cluster.topics[0].partitions[..2] {
-        (partition.bytes_per_second, partition.burst_bytes_per_second) = (Some(0), MIB);
+        partition.bytes_per_second = Some(0);
+        partition.burst_bytes_per_second = MIB;
     }
     let plan = plan(&cluster, &Goals::default());
     assert_eq!((plan.before[0].bytes_per_second, plan.moves), (Some(2 * MIB), vec![]));

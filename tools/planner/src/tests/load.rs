@@ -27,7 +27,8 @@ fn zipf(rng: &mut Rng, count: usize, exponent: f64, largest: u64) -> Vec<u64> {
 /// Topics of these partition counts on consecutive brokers among the first `in_use`. Traffic either follows
 /// the sizes or has nothing to do with them.
 fn skewed(rng: &mut Rng, racks: &str, in_use: usize, counts: &[usize], factor: usize) -> Cluster {
-    let (count, exponent) = (counts.iter().sum(), [0.6, 0.8, 1.0][rng.below(3) as usize]);
+    let count = counts.iter().sum();
+    let exponent = [0.6, 0.8, 1.0][rng.below(3) as usize];
     let sizes = zipf(rng, count, exponent, GIB);
     let rates = match rng.one_in(2) {
         true => sizes.iter().map(|size| size >> 8).collect(),
@@ -103,7 +104,8 @@ fn all_ids(cluster: &Cluster) -> Vec<BrokerId> {
 #[test]
 fn three_brokers_under_skewed_keys_grow_to_six() {
     for_seeds(4, |rng| {
-        let (count, factor) = ([24, 36, 48][rng.below(3) as usize], 2 + rng.below(2) as usize);
+        let count = [24, 36, 48][rng.below(3) as usize];
+        let factor = 2 + rng.below(2) as usize;
         let mut cluster = skewed(rng, "------", 3, &[count], factor);
         // The hottest partition alone is a floor: a replica or a leadership cannot be split.
         let floors = MEASURES.map(|(amount, depth)| {
@@ -123,10 +125,12 @@ fn three_brokers_under_skewed_keys_grow_to_six() {
 /// An even split exists by construction: each partition has a twin for every broker. It is then shuffled.
 #[test]
 fn no_broker_stays_above_the_margin_where_an_even_split_exists() {
-    let (uneven_count, seeds_count) = (Cell::new(0), Cell::new(0));
+    let uneven_count = Cell::new(0);
+    let seeds_count = Cell::new(0);
     for_seeds(8, |rng| {
         let racks = ["----", "------", "abcabc", "abababab"][rng.below(4) as usize];
-        let (factor, in_use) = (1 + rng.below(3) as usize, 3 + rng.below(racks.len() as u64 - 2) as usize);
+        let factor = 1 + rng.below(3) as usize;
+        let in_use = 3 + rng.below(racks.len() as u64 - 2) as usize;
         let counts: Vec<usize> =
             (0..1 + rng.below(3)).map(|_| racks.len() * (2 + rng.below(4) as usize)).collect();
         let mut cluster = skewed(rng, racks, in_use, &counts, factor);
@@ -230,7 +234,8 @@ fn replanning_in_mid_run_moves_no_replica_back() {
     for_seeds(2, |rng| {
         let counts = some_counts(rng);
         let mut cluster = skewed(rng, "------", 3, &counts, 2);
-        let (mut goals, mut left) = (Goals::default(), Vec::new());
+        let mut goals = Goals::default();
+        let mut left = Vec::new();
         loop {
             let mut moves = plan(&cluster, &goals).moves;
             let rest = moves.split_off(moves.len().min(12));

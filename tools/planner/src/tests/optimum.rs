@@ -58,14 +58,16 @@ impl Network {
 
     /// Sends one unit along the cheapest path, and returns its cost.
     fn augment(&mut self) -> i64 {
-        let (mut distances, mut parents) =
-            (vec![i64::MAX; self.vertices_count], vec![0; self.vertices_count]);
+        let mut distances = vec![i64::MAX; self.vertices_count];
+        let mut parents = vec![0; self.vertices_count];
         distances[SOURCE] = 0;
         let mut changed = true;
         while std::mem::take(&mut changed) {
             for (edge, &(from, to, capacity, cost)) in self.edges.iter().enumerate() {
                 if capacity > 0 && distances[from] < i64::MAX && distances[from] + cost < distances[to] {
-                    (distances[to], parents[to], changed) = (distances[from] + cost, edge, true);
+                    distances[to] = distances[from] + cost;
+                    parents[to] = edge;
+                    changed = true;
                 }
             }
         }

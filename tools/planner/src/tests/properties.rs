@@ -66,7 +66,8 @@ fn three_brokers_grow_to_four_and_shrink_with_the_fewest_bytes() {
 #[test]
 fn any_placement_is_evened_out_with_the_fewest_bytes() {
     for_seeds(12, |rng| {
-        let (factors, in_use) = (factors(rng), 3 + rng.below(7));
+        let factors = factors(rng);
+        let in_use = 3 + rng.below(7);
         let mut cluster = Cluster { brokers: brokers("---------"), topics: topics(rng, 6, in_use, factors) };
         resize(&mut cluster, 3 + rng.below(7) as BrokerId, Scope::All, factors);
     });
@@ -148,8 +149,8 @@ fn replanning_in_mid_move_copies_no_more_than_the_first_plan() {
         let racks = if rng.one_in(2) { "------" } else { "abcabc" };
         let mut cluster = Cluster { brokers: brokers(racks), topics: topics(rng, 4, 5, &[2, 3]) };
         let goals = Goals { leaving: Vec::from_iter(rng.one_in(2).then_some(0)), ..counts_only() };
-        let (mut bytes_left, mut moves_left) =
-            (plan(&cluster, &goals).bytes(), 2 * partitions(&cluster).count());
+        let mut bytes_left = plan(&cluster, &goals).bytes();
+        let mut moves_left = 2 * partitions(&cluster).count();
         let mut in_flight = Vec::new();
         loop {
             let next = plan(&with_moves_in_flight(&cluster, &in_flight), &goals);
@@ -197,11 +198,13 @@ fn inconsistent_descriptions_are_planned_without_a_panic() {
     for_seeds(100, |rng| {
         let (mut cluster, mut goals) = troubled(rng);
         let extreme = |rng: &mut Rng| [0, 1, 1 << 40, u64::MAX][rng.below(4) as usize];
-        (goals.disk_percent_max, goals.disk_percent_target) = (rng.below(256) as u8, rng.below(256) as u8);
+        goals.disk_percent_max = rng.below(256) as u8;
+        goals.disk_percent_target = rng.below(256) as u8;
         cluster.brokers.retain(|_| !rng.one_in(8));
         cluster.brokers.extend(cluster.brokers.first().cloned());
         for dir in cluster.brokers.iter_mut().flat_map(|broker| &mut broker.dirs) {
-            (dir.total_bytes, dir.usable_bytes) = (extreme(rng), extreme(rng));
+            dir.total_bytes = extreme(rng);
+            dir.usable_bytes = extreme(rng);
         }
         for partition in cluster.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
             match rng.below(12) {

@@ -10,7 +10,8 @@ use crate::{BrokerId, BrokerState, Cluster, Goals, Move, Partition, Plan, Reason
 pub fn balance(cluster: &mut Cluster, goals: &Goals) -> Plan {
     let first = plan(cluster, goals);
     assert!(!first.is_partial);
-    let (mut next, mut made) = (first.clone(), Vec::new());
+    let mut next = first.clone();
+    let mut made = Vec::new();
     while !next.moves.is_empty() {
         assert!(next.moves.is_sorted_by_key(|planned| planned.reason));
         carry_out(cluster, goals, &next.moves);
@@ -124,7 +125,8 @@ fn check(cluster: &Cluster, goals: &Goals, planned: &Move, old: &Partition) {
     );
     let is_forbidden = cluster.topics.iter().any(|topic| topic.name == planned.topic && topic.forbidden);
     assert!(!is_forbidden || planned.reason >= Reason::Leaders);
-    let (before, after) = (rack_squares(cluster, &planned.from), rack_squares(cluster, &planned.to));
+    let before = rack_squares(cluster, &planned.from);
+    let after = rack_squares(cluster, &planned.to);
     let is_leaving = removed().any(|id| goals.leaving.contains(id));
     let may_lose_racks = removed().any(is_lost) || (is_leaving && goals.allow_rack_loss);
     if !may_lose_racks {

@@ -11,7 +11,8 @@ use kafka_client::failure::Exception;
 
 pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, EarlyExit> {
     let mut options = Options::new(tool, args);
-    let (mut help, mut version) = (false, false);
+    let mut help = false;
+    let mut version = false;
     let mut rest = args.iter().peekable();
     while let Some(arg) = rest.next() {
         let body = arg.strip_prefix("--").or_else(|| arg.strip_prefix('-')).filter(|body| !body.is_empty());
@@ -144,7 +145,8 @@ pub(super) fn usage(tool: &Tool) -> String {
     let right = widest(|row| row.1.len(), &rows).unwrap_or(0).min(WIDTH - left);
     let mut out = String::new();
     for (option, help) in &rows {
-        let (option, help) = (fold(option, left), fold(help, right));
+        let option = fold(option, left);
+        let help = fold(help, right);
         for line in 0..option.len().max(help.len()) {
             let cell = |cells: &[String]| cells.get(line).cloned().unwrap_or_default();
             out += &format!("{:left$}  {:right$}\n", cell(&option), cell(&help));
@@ -155,7 +157,8 @@ pub(super) fn usage(tool: &Tool) -> String {
 
 /// Wraps text at `width`, and indents continuation lines by two spaces.
 fn fold(text: &str, width: usize) -> Vec<String> {
-    let (mut lines, mut line) = (Vec::new(), String::new());
+    let mut lines = Vec::new();
+    let mut line = String::new();
     for piece in pieces(text) {
         if line.len() + piece.len() > width {
             lines.push(std::mem::replace(&mut line, "  ".to_owned()).trim_end().to_owned());

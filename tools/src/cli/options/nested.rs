@@ -43,7 +43,8 @@ pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Ear
             }
             missing = missing.or_else(|| parser.missing(&options));
             let command = parser.command(arg)?;
-            (parser.command, options.command) = (Some(command), Some(command));
+            parser.command = Some(command);
+            options.command = Some(command);
             continue;
         }
         let (flag, attached) = match arg.split_once('=') {
@@ -266,11 +267,13 @@ impl Parser {
             let members: Vec<String> = members.map(|opt| self.syntax(opt)).collect();
             let (open, close) = if is_required { ("(", ")") } else { ("[", "]") };
             for (index, member) in members.iter().enumerate() {
-                let (is_first, is_last) = (index == 0, index + 1 == members.len());
+                let is_first = index == 0;
+                let is_last = index + 1 == members.len();
                 if !is_first {
                     out.push("|".to_owned());
                 }
-                let (open, close) = (if is_first { open } else { "" }, if is_last { close } else { "" });
+                let open = if is_first { open } else { "" };
+                let close = if is_last { close } else { "" };
                 out.push(format!("{open}{member}{close}"));
             }
         }
@@ -349,7 +352,9 @@ fn metavar(opt: &Opt) -> String {
 
 /// Wraps text at `WIDTH`, and justifies all lines but the last.
 fn wrap(text: &str, indent: usize) -> String {
-    let (mut out, mut line, mut width) = (String::new(), String::new(), indent);
+    let mut out = String::new();
+    let mut line = String::new();
+    let mut width = indent;
     for piece in pieces(text) {
         if width + piece.len() > WIDTH {
             out += &format!("{}\n{:indent$}", spread(&line, width), "");
@@ -371,7 +376,8 @@ fn spread(line: &str, width: usize) -> String {
         return text.to_owned();
     }
     let missing = WIDTH - (width - (line.len() - text.len()));
-    let (each, rest) = (missing / gaps, missing % gaps);
+    let each = missing / gaps;
+    let rest = missing % gaps;
     let first = (gaps - rest).div_ceil(2);
     let mut out = words[0].to_owned();
     for (gap, word) in words[1..].iter().enumerate() {
@@ -398,7 +404,8 @@ fn nearest(word: &str, known: Vec<String>) -> Option<String> {
 
 /// The weighted edit distance: an insertion costs 1, a substitution 2, a deletion 4 and a transposition 0.
 fn distance(from: &str, to: &str) -> usize {
-    let (from, to): (Vec<char>, Vec<char>) = (from.chars().collect(), to.chars().collect());
+    let from: Vec<char> = from.chars().collect();
+    let to: Vec<char> = to.chars().collect();
     let mut rows = vec![(0..=to.len()).collect::<Vec<usize>>()];
     for i in 1..=from.len() {
         let mut row = vec![i];

@@ -34,7 +34,8 @@ fn hash(quotas: &Quotas) -> i32 {
 }
 
 fn quotas(cluster: &mut Cluster, entities: &Entities<'_>) -> Result<Vec<Quotas>, Exception> {
-    let (types, names) = (&entities.types, &entities.names);
+    let types = &entities.types;
+    let names = &entities.names;
     if names.len() > types.len() {
         return Err(Exception::argument("More entity names specified than entity types"));
     }
@@ -134,9 +135,10 @@ pub(super) fn alter(
         )))
     };
     let keys = |map: &BTreeMap<String, String>| map.keys().cloned().collect::<Vec<String>>();
-    let (added_keys, is_of_ips) = (keys(added), entities.has_type(&["ips"]));
-    let (adds, deletes): (Vec<&str>, Vec<&str>) =
-        (added_keys.iter().map(String::as_str).collect(), deleted.iter().map(String::as_str).collect());
+    let added_keys = keys(added);
+    let is_of_ips = entities.has_type(&["ips"]);
+    let adds: Vec<&str> = added_keys.iter().map(String::as_str).collect();
+    let deletes: Vec<&str> = deleted.iter().map(String::as_str).collect();
     if is_of_ips {
         let all = adds.into_iter().chain(deletes).collect::<Vec<_>>();
         let odd: Vec<&str> = all.into_iter().filter(|key| keys::IP_QUOTA.get(key).is_none()).collect();

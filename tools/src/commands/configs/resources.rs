@@ -136,8 +136,10 @@ pub(super) fn describe(
                 .iter()
                 .map(|(name, value, number)| format!("{}:{name}={}", source(*number), or_null(value)))
                 .collect();
-            let (name, value) = (&entry.name, or_null(&entry.value));
-            let (sensitive, synonyms) = (entry.is_sensitive, synonyms.join(", "));
+            let name = &entry.name;
+            let value = or_null(&entry.value);
+            let sensitive = entry.is_sensitive;
+            let synonyms = synonyms.join(", ");
             writeln!(streams.out, "  {name}={value} sensitive={sensitive} synonyms={{{synonyms}}}")?;
         }
     }

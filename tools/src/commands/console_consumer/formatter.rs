@@ -136,7 +136,8 @@ fn coordinator(
     let value = read
         .value
         .map_or("null".to_owned(), |(version, data)| format!("{{\"version\":{version},\"data\":{data}}}"));
-    let (type_id, key) = (read.type_id, read.key);
+    let type_id = read.type_id;
+    let key = read.key;
     write!(out, "{{\"key\":{{\"type\":{type_id},\"data\":{key}}},\"value\":{value}}}")?;
     Ok(())
 }
@@ -452,7 +453,8 @@ mod tests {
         let written = |formatter: &str, key: Key<'_>, value: Option<Value<'_>>| {
             let class = format!("org.apache.kafka.tools.consumer.{formatter}");
             let formatter = Formatter::named(&class, &BTreeMap::new(), &mut |_| {}).unwrap();
-            let (mut key_bytes, mut out) = (Vec::new(), Vec::new());
+            let mut key_bytes = Vec::new();
+            let mut out = Vec::new();
             key.encode_framed(&mut key_bytes).unwrap();
             let value = value.map(|value| {
                 let mut bytes = Vec::new();

@@ -364,7 +364,8 @@ fn show(
     is_skipping: bool,
     streams: &mut Streams<'_>,
 ) -> Result<Option<Exception>, EarlyExit> {
-    let (topic, partition) = (fetched.topic.clone(), fetched.partition);
+    let topic = fetched.topic.clone();
+    let partition = fetched.partition;
     while limit.wants_more() {
         let record = match fetched.next_record() {
             Ok(Some(record)) => record,

@@ -146,7 +146,8 @@ fn show(
         () if options.has("release") => AcknowledgeType::Release,
         () => AcknowledgeType::Accept,
     };
-    let (topic, partition) = (delivery.topic().to_owned(), delivery.partition());
+    let topic = delivery.topic().to_owned();
+    let partition = delivery.partition();
     delivery.for_each(|record| {
         if !limit.wants_more() {
             return Ok(None);

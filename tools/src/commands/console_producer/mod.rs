@@ -365,7 +365,8 @@ impl Session {
 
 fn print_error(topic: &str, (key, value): Sizes, exception: &Exception, streams: &mut Streams<'_>) {
     let shown = |size: Option<usize>| size.map_or("null".to_owned(), |size| format!("{size} bytes"));
-    let (key, value) = (shown(key), shown(value));
+    let key = shown(key);
+    let value = shown(value);
     let text =
         format!("Error when sending message to topic {topic} with key: {key}, value: {value} with error:");
     streams.log("ERROR", "ErrorLoggingCallback", &text);

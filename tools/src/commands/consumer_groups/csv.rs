@@ -57,8 +57,12 @@ fn parse(text: &str) -> Result<Vec<Row>, (usize, String)> {
 type Cells = (usize, Vec<String>);
 
 fn split(text: &str) -> Result<Vec<Cells>, (usize, String)> {
-    let (mut rows, mut cells, mut cell) = (Vec::new(), Vec::new(), String::new());
-    let (mut start, mut line, mut is_quoted) = (1, 1, false);
+    let mut rows = Vec::new();
+    let mut cells = Vec::new();
+    let mut cell = String::new();
+    let mut start = 1;
+    let mut line = 1;
+    let mut is_quoted = false;
     let mut chars = text.chars().chain(['\n']).peekable();
     while let Some(char) = chars.next() {
         let ends_line = char == '\n' || (char == '\r' && chars.peek() != Some(&'\n'));

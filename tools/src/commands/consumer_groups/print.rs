@@ -71,7 +71,8 @@ pub(super) fn offsets(
         return Ok(());
     }
     let mut head = vec!["GROUP", "TOPIC", "PARTITION"];
-    let (mut least, mut grows) = (vec![15, 15, 10], vec![true, true, false]);
+    let mut least = vec![15, 15, 10];
+    let mut grows = vec![true, true, false];
     if is_verbose {
         head.push("LEADER-EPOCH");
         least.push(15);
@@ -125,7 +126,8 @@ pub(super) fn members(
     let has_instances = group.members.iter().any(|member| member.instance_id.is_some());
     let is_mixed = [true, false].iter().all(|is| group.members.iter().any(|m| m.is_upgraded == Some(*is)));
     let mut head = vec!["GROUP", "CONSUMER-ID"];
-    let (mut least, mut grows) = (vec![15, 15], vec![true, true]);
+    let mut least = vec![15, 15];
+    let mut grows = vec![true, true];
     if has_instances {
         head.push("GROUP-INSTANCE-ID");
         least.push(17);
@@ -180,7 +182,8 @@ pub(super) fn state(
         node.map_or_else(String::new, |node| format!("{}:{}  ({})", node.host, node.port, node.id));
     let assignor = if group.assignor.is_empty() { "-".to_owned() } else { group.assignor.clone() };
     let mut head = vec!["GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE"];
-    let (mut least, mut grows) = (vec![15, 25, 20, 20], vec![true, true, false, false]);
+    let mut least = vec![15, 25, 20, 20];
+    let mut grows = vec![true, true, false, false];
     let mut row = vec![group.id.clone(), coordinator, assignor, group.state.clone()];
     if is_verbose {
         head.extend(["GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH"]);

@@ -49,7 +49,8 @@ pub fn dump(
                 Exception::new("java.lang.StringIndexOutOfBoundsException", text)
             })
         };
-        let (offset, epoch) = (super::number(part(0..20)?)?, super::number(part(21..31)?)?);
+        let offset = super::number(part(0..20)?)?;
+        let epoch = super::number(part(21..31)?)?;
         writeln!(out, "Snapshot end offset: {offset}, epoch: {epoch}")?;
     }
     let segment = Segment::open(path)?;
@@ -62,7 +63,8 @@ pub fn dump(
         gaps,
         out,
     };
-    let (mut position, mut progress) = (0, Progress::beside_output("bytes", segment.size));
+    let mut position = 0;
+    let mut progress = Progress::beside_output("bytes", segment.size);
     while let Some(batch) = batches.next_batch()? {
         printer.batch(&batch)?;
         position = batch.position + batch.size;
@@ -233,7 +235,8 @@ impl Printer<'_> {
     fn old_records(&mut self, batch: &FileBatch<'_>, time_type: &str) -> Result<(), EarlyExit> {
         for record in old_records(&batch.read_all()?, &mut self.scratch)? {
             self.track_gap(record.offset);
-            let (key, value) = (record.key.as_deref(), record.value.as_deref());
+            let key = record.key.as_deref();
+            let value = record.value.as_deref();
             if !self.dump_options.is_skipping_metadata {
                 write!(
                     self.out,

@@ -56,7 +56,9 @@ impl<E: Entry> Entries<E> {
     fn open(path: &Path, base: Offset) -> Result<Self, Exception> {
         let file = File::open(path).map_err(|why| super::not_found(path, &why))?;
         let size = file.metadata().map_err(|why| super::read_error(path, &why))?.len();
-        let (page, page_at, kind) = (Vec::new(), 0, std::marker::PhantomData);
+        let page = Vec::new();
+        let page_at = 0;
+        let kind = std::marker::PhantomData;
         Ok(Self { path: path.to_path_buf(), file, base, size, page, page_at, kind })
     }
 
@@ -83,7 +85,8 @@ impl<E: Entry> Entries<E> {
 
     /// The last entry whose key is not above `key`.
     fn lookup(&mut self, key: E::Key) -> Result<Option<E>, Exception> {
-        let (mut low, mut high) = (0, self.count());
+        let mut low = 0;
+        let mut high = self.count();
         while low < high {
             let middle = low + (high - low) / 2;
             if self.get(middle)?.key() <= key { low = middle + 1 } else { high = middle }

@@ -76,7 +76,8 @@ pub struct FileBatches<'s> {
 impl<'s> FileBatches<'s> {
     /// The next complete batch.
     pub fn next_batch(&mut self) -> Result<Option<FileBatch<'s>>, Exception> {
-        let (position, left) = (self.position, self.end - self.position);
+        let position = self.position;
+        let left = self.end - self.position;
         if left <= HEAD_SIZE as u64 {
             return Ok(None);
         }
@@ -142,7 +143,8 @@ impl FileBatch<'_> {
             return Ok(false);
         }
         let mut piece = vec![0; PIECE_SIZE.min(self.size as usize)];
-        let (mut at, mut crc) = (CHECKED_AT as u64, 0);
+        let mut at = CHECKED_AT as u64;
+        let mut crc = 0;
         while at < self.size {
             let size = (self.size - at).min(piece.len() as u64) as usize;
             self.segment.read(&mut piece[..size], self.position + at)?;

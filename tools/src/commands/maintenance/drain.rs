@@ -43,15 +43,18 @@ pub static RESTORE: Tool = tool(
 
 fn run_drain(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let (mut cluster, broker) = cluster_and_broker(options)?;
-    let (end, file) = (deadline(options)?, file(options, &mut cluster, broker)?);
+    let end = deadline(options)?;
+    let file = file(options, &mut cluster, broker)?;
     print(&drain(&mut cluster, broker, &file, end, &mut drop)?, streams)
 }
 
 fn run_restore(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     // The broker may still be starting.
     options.require(&["bootstrap-server", "broker"])?;
-    let (mut cluster, broker) = (options.cluster()?, options.number("broker")?.unwrap_or(-1));
-    let (end, file) = (deadline(options)?, file(options, &mut cluster, broker)?);
+    let mut cluster = options.cluster()?;
+    let broker = options.number("broker")?.unwrap_or(-1);
+    let end = deadline(options)?;
+    let file = file(options, &mut cluster, broker)?;
     print(&restore(&mut cluster, broker, &file, end, &mut drop)?, streams)
 }
 
@@ -60,7 +63,8 @@ fn file(options: &Options, cluster: &mut Cluster, broker: i32) -> Result<String,
     if let Some(file) = options.value("file") {
         return Ok(file.to_owned());
     }
-    let (id, default) = (cluster.id()?, file_name(broker));
+    let id = cluster.id()?;
+    let default = file_name(broker);
     let own = format!(
         "drained-{broker}-{:.64}.json",
         id.replace(|c: char| !c.is_ascii_alphanumeric() && c != '-', "_")

@@ -36,7 +36,8 @@ const fn tool(
     options: &'static [Opt],
     run: fn(&Options, &mut Streams<'_>) -> Outcome,
 ) -> Tool {
-    let (grammar, uncaught) = (Grammar::Flat, Uncaught::Error);
+    let grammar = Grammar::Flat;
+    let uncaught = Uncaught::Error;
     Tool {
         name,
         script: name,
@@ -54,7 +55,8 @@ const fn tool(
 /// The admin client and the id in `--broker`. Fails if that broker is not running.
 fn cluster_and_broker(options: &Options) -> Result<(Cluster, i32), EarlyExit> {
     options.require(&["bootstrap-server", "broker"])?;
-    let (mut cluster, broker) = (options.cluster()?, options.number("broker")?.unwrap_or(-1));
+    let mut cluster = options.cluster()?;
+    let broker = options.number("broker")?.unwrap_or(-1);
     if !cluster.nodes()?.iter().any(|node| node.id == broker) {
         return Err(Exception::terse(format!("No broker {broker} is running in this cluster.")).into());
     }
@@ -71,7 +73,8 @@ fn within(
     range: RangeInclusive<u64>,
 ) -> Result<Option<u64>, EarlyExit> {
     let Some(text) = options.value(name) else { return Ok(None) };
-    let (min, max) = (range.start(), range.end());
+    let min = range.start();
+    let max = range.end();
     let wrong = || EarlyExit::Usage(format!("--{name} takes {what} from {min} to {max}, not {text:?}."));
     text.parse().ok().filter(|number| range.contains(number)).map(Some).ok_or_else(wrong)
 }

@@ -97,7 +97,8 @@ fn quorum(quorum: &Quorum) -> String {
 }
 
 fn broker_row(id: i32, broker: &Broker) -> Vec<String> {
-    let (registration, dirs) = (broker.registration.as_ref(), broker.dirs.as_ref());
+    let registration = broker.registration.as_ref();
+    let dirs = broker.dirs.as_ref();
     let cells = [
         Some(id.to_string()),
         registration.map(address),
@@ -146,8 +147,9 @@ fn print_moves(status: &Status, streams: &mut Streams<'_>) -> std::io::Result<()
     for ((topic, index), moving) in status.moves.iter().take(MOVES_SHOWN_MAX) {
         let [adding, removing] =
             [&moving.reassignment.adding, &moving.reassignment.removing].map(|ids| list(ids));
-        let (topic, copied, total) =
-            (printable(topic), size(moving.copied_bytes), size(moving.total_bytes()));
+        let topic = printable(topic);
+        let copied = size(moving.copied_bytes);
+        let total = size(moving.total_bytes());
         writeln!(
             streams.out,
             "  {topic}-{index}: adding {adding}, removing {removing}, {copied} of {total}"
@@ -169,14 +171,17 @@ fn notes(status: &Status) -> Vec<String> {
         notes.extend(cordoned.map(|dir| format!("Cordon: {} on broker {id}", dir.path)));
     }
     for (id, found) in status.strays.iter().filter(|(_, found)| !found.is_empty()) {
-        let (count, size) = (found.len(), numbers::size(strays::size_bytes(found)));
+        let count = found.len();
+        let size = numbers::size(strays::size_bytes(found));
         notes.push(format!("Strays: {count} on broker {id}, {size}. `corelog cluster strays` lists them"));
     }
     notes
 }
 
 fn balancing_notes(balancing: &Balancing) -> Vec<String> {
-    let (run, record, mut notes) = (balancing.run(), &balancing.record, Vec::new());
+    let run = balancing.run();
+    let record = &balancing.record;
+    let mut notes = Vec::new();
     if run != Run::None {
         let by: String = record.drivers.keys().map(|name| format!(", by {name}")).collect();
         notes.push(format!("Balancing: {}{by}, {} moves recorded", run.name(), record.moves.len()));

@@ -45,7 +45,9 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         writeln!(streams.out, "No stray was found.")?;
         return Ok(has_failed.into());
     }
-    let (mut rows, mut chosen, mut kept) = (Vec::new(), Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut chosen = Vec::new();
+    let mut kept = Vec::new();
     let mut topics = cluster.topics(None)?;
     for stray in &found {
         // Deletions take time, so each is judged by the ISR of that moment.
@@ -70,13 +72,15 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
             && options.has("execute")
             && let Err(error) = stray.delete(&mut cluster)
         {
-            let (path, why) = (stray.path(), error.message());
+            let path = stray.path();
+            let why = error.message();
             streams.note(&format!(
                 "Cannot delete {} on broker {}: {why}\n",
                 path.escape_debug(),
                 stray.broker
             ));
-            (is_chosen, has_failed) = (false, true);
+            is_chosen = false;
+            has_failed = true;
         }
         rows.push(row(stray, verdict, is_chosen, options.has("execute")));
         if is_chosen { &mut chosen } else { &mut kept }.push(stray);
@@ -86,7 +90,8 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     if options.has("execute") {
         writeln!(streams.out, "\nStrays deleted: {}. Kept: {}.", total(&chosen), total(&kept))?;
     } else {
-        let (chosen, kept) = (total(&chosen), total(&kept));
+        let chosen = total(&chosen);
+        let kept = total(&kept);
         writeln!(
             streams.out,
             "\nNothing was changed. Strays that --execute deletes: {chosen}. It keeps: {kept}."
@@ -113,7 +118,8 @@ fn find(
     if let Some(id) = only.filter(|_| brokers.iter().all(|broker| broker.is_fenced)) {
         return Err(Exception::terse(format!("No broker {id} is running in this cluster.")).into());
     }
-    let (mut found, mut has_failed) = (Vec::new(), false);
+    let mut found = Vec::new();
+    let mut has_failed = false;
     for broker in brokers {
         let why = match (!broker.is_fenced).then(|| strays::list(cluster, broker.id, true)) {
             Some(Ok(Listing { strays: None, failed_dirs, .. })) if failed_dirs.is_empty() => {

@@ -223,7 +223,8 @@ impl Test {
                 if self.is_detailed {
                     self.print_interval(streams.out)?;
                 }
-                (self.before, self.join_ms_of_interval) = (self.now, 0);
+                self.before = self.now;
+                self.join_ms_of_interval = 0;
             }
         }
         drop(progress);
@@ -247,9 +248,11 @@ impl Test {
     }
 
     fn print_interval(&self, out: &mut dyn Write) -> io::Result<()> {
-        let (now, before) = (&self.now, &self.before);
+        let now = &self.now;
+        let before = &self.before;
         let elapsed = now.at - before.at;
-        let (records, size) = (now.records - before.records, mebibytes(now.bytes - before.bytes));
+        let records = now.records - before.records;
+        let size = mebibytes(now.bytes - before.bytes);
         let a_second = |amount: f64, ms: i64| if ms <= 0 { 0.0 } else { 1000.0 * amount / ms as f64 };
         let fetching = elapsed - self.join_ms_of_interval;
         writeln!(

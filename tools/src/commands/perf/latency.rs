@@ -133,10 +133,13 @@ fn plan(options: &Options, streams: &mut Streams<'_>) -> Result<Plan, EarlyExit>
             EarlyExit::from(Exception::new("joptsimple.OptionArgumentConversionException", text))
         })
     };
-    let (count, size) = (number(&given[2], "num-records")?, number(&given[4], "record-size")?);
+    let count = number(&given[2], "num-records")?;
+    let size = number(&given[4], "record-size")?;
     let of = |name: &str| options.number::<i32>(name).map(Option::unwrap_or_default);
-    let (key_size, header_key_size) = (of("record-key-size")?, of("record-header-key-size")?);
-    let (header_size, headers_count) = (of("record-header-size")?, of("num-headers")?);
+    let key_size = of("record-key-size")?;
+    let header_key_size = of("record-header-key-size")?;
+    let header_size = of("record-header-size")?;
+    let headers_count = of("num-headers")?;
     let checks = [
         (
             !matches!(given[3].as_str(), "1" | "all"),
@@ -159,7 +162,10 @@ fn plan(options: &Options, streams: &mut Streams<'_>) -> Result<Plan, EarlyExit>
     let props = client_config::load(file.filter(|file| !file.trim().is_empty()), client_config::ALL)?;
     let mut given = given.into_iter();
     let mut next = || given.next().unwrap_or_default();
-    let (servers, topic, _, acks) = (next(), next(), next(), next());
+    let servers = next();
+    let topic = next();
+    let _records_count = next();
+    let acks = next();
     Ok(Plan {
         servers,
         topic,

@@ -87,7 +87,8 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let readings = std::thread::scope(|scope| {
         let (sender, intervals) = mpsc::sync_channel(consumers.len());
         let spawn = |(number, mut consumer): (usize, ShareConsumer)| {
-            let (sender, test) = (sender.clone(), &test);
+            let sender = sender.clone();
+            let test = &test;
             scope.spawn(move || {
                 let reading = test.read(&mut consumer, number, &sender);
                 consumer.close(CLOSE_TIMEOUT);
@@ -179,7 +180,8 @@ impl Test {
     ) -> Result<Reading, Exception> {
         const SLICE: Duration = Duration::from_millis(100);
         let mut now = Reading { at: calendar::now(), ..Reading::default() };
-        let (mut before, mut silent_since) = (now, Instant::now());
+        let mut before = now;
+        let mut silent_since = Instant::now();
         while self.total.load(Ordering::Relaxed) < self.wanted
             && silent_since.elapsed() <= self.timeout
             && !signals::is_stopped()

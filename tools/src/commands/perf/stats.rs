@@ -75,7 +75,8 @@ impl Stats {
             if !self.is_silent {
                 self.print_window(now, out)?;
             }
-            (self.window, self.window_started) = (Sum::default(), now);
+            self.window = Sum::default();
+            self.window_started = now;
         }
         Ok(())
     }

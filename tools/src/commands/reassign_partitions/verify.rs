@@ -49,7 +49,8 @@ pub(super) fn run(
         if replicas == *target {
             writeln!(streams.out, "Reassignment of partition {shown} is completed.")?;
         } else {
-            let (has, wants) = (joined(&replicas), joined(target));
+            let has = joined(&replicas);
+            let wants = joined(target);
             writeln!(
                 streams.out,
                 "There is no active reassignment of partition {shown}, but replica set is {has} rather than {wants}."

@@ -19,7 +19,8 @@ use std::collections::BTreeSet;
 
 pub(super) fn run(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Outcome {
     const STATUS_ERROR: i8 = 2;
-    let (is_verbose, mut code) = (options.has("verbose"), 0);
+    let is_verbose = options.has("verbose");
+    let mut code = 0;
     let ids = KIND.chosen(options, cluster)?;
     let groups = describe_groups(cluster, &ids, options.has("topology"));
     let has_offsets = !["topology", "state", "members"].iter().any(|view| options.has(view));
@@ -153,7 +154,8 @@ impl Positions {
                 |error| partitions.iter().map(|name| (name.clone(), Err(Exception::clone(&error)))).collect();
             cluster.available_offsets(&wanted).unwrap_or_else(failed)
         };
-        let (starts, ends) = (at(EARLIEST), at(LATEST));
+        let starts = at(EARLIEST);
+        let ends = at(LATEST);
         let committed =
             cluster.committed_of_each(&Vec::from_iter(groups.iter().map(|group| &group.group_id)));
         Ok(Self { starts, ends, committed })
@@ -182,7 +184,8 @@ fn offsets(
                 |_| cluster.offsets(&[(name.clone(), time)])?.remove(&name).unwrap_or_else(|| known.clone());
             known.clone().or_else(retry).map_err(Exception::wrapped)
         };
-        let (start, end) = (or_retry(start, EARLIEST)?, or_retry(end, LATEST)?);
+        let start = or_retry(start, EARLIEST)?;
+        let end = or_retry(end, LATEST)?;
         bounds.push((name, start, end));
     }
     let buckets = hashed::buckets_grown_to(bounds.len());

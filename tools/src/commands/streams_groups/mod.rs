@@ -207,7 +207,8 @@ fn listed_as_internal(group: &Group) -> impl Iterator<Item = &str> {
 }
 
 fn internal_topics(group: &Group, streams: &mut Streams<'_>) -> Result<Vec<String>, EarlyExit> {
-    let (id, mut topics) = (&group.group_id, Vec::new());
+    let id = &group.group_id;
+    let mut topics = Vec::new();
     for name in listed_as_internal(group).map(str::to_owned).filter(|name| !is_source(group, name)) {
         if !name.starts_with(&format!("{id}-")) || !is_streams_internal(&name) {
             let why = format!(
@@ -237,7 +238,8 @@ fn delete(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -
     let deleted = std::collections::BTreeSet::from_iter(group_tools::deletable(&results));
     owned.retain(|(id, topics)| deleted.contains(id) && !topics.is_empty());
     let deleted = cluster.delete_each_topic(&Vec::from_iter(owned.iter().flat_map(|(_, topics)| topics)));
-    let (mut cleaned, mut failures) = (Vec::new(), Vec::new());
+    let mut cleaned = Vec::new();
+    let mut failures = Vec::new();
     for (id, topics) in &owned {
         let mut failure = None;
         for topic in topics {
@@ -294,7 +296,9 @@ fn reset_offsets(
     hashed::sort(&mut ids, buckets, |id| hashed::text(id));
     options.warn_of_repeats(&reset::SCENARIOS);
     let from_file = reset::read(options, &ids)?;
-    let (mut plans, mut reset_ids, mut rejected) = (Vec::new(), Vec::new(), Vec::new());
+    let mut plans = Vec::new();
+    let mut reset_ids = Vec::new();
+    let mut rejected = Vec::new();
     // A group may start meanwhile, and no commit fails if it has no offsets yet. So it is described late if
     // topics are to be deleted.
     let deletes_topics = options.has("delete-all-internal-topics") || options.has("delete-internal-topic");

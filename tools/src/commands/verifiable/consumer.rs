@@ -189,8 +189,11 @@ fn read_some(
     is_verbose: bool,
     streams: &mut Streams<'_>,
 ) -> Result<Option<u64>, EarlyExit> {
-    let (topic, partition) = (quoted(&fetched.topic), fetched.partition);
-    let (mut polled, mut count, mut offsets) = (0, 0, None);
+    let topic = quoted(&fetched.topic);
+    let partition = fetched.partition;
+    let mut polled = 0;
+    let mut count = 0;
+    let mut offsets = None;
     while polled < POLLED_COUNT_MAX {
         let Some(record) = fetched.next_record()? else { break };
         polled += 1;

@@ -22,7 +22,9 @@ fn text(text: Option<&str>) -> String {
 /// The fields of a `record_data` event. `topic` is a JSON string.
 fn record_data(topic: &str, partition: i32, record: &ConsumerRecord<'_>) -> String {
     let shown = |bytes: Option<&[u8]>| text(bytes.map(String::from_utf8_lossy).as_deref());
-    let (key, value, offset) = (shown(record.key), shown(record.value), record.offset);
+    let key = shown(record.key);
+    let value = shown(record.value);
+    let offset = record.offset;
     format!(
         ",\"key\":{key},\"value\":{value},\"topic\":{topic},\"partition\":{partition},\"offset\":{offset}"
     )

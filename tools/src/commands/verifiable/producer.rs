@@ -102,7 +102,8 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 
     signals::watch();
     event("startup_complete", "", streams.out)?;
-    let (started, started_ms) = (Instant::now(), calendar::now());
+    let started = Instant::now();
+    let started_ms = calendar::now();
     while count.is_none_or(|count| session.sent < count) && !signals::is_stopped() {
         let number = session.sent;
         let key = keys.map(|keys| (number % keys.max(1)).to_string());

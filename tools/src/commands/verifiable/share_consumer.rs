@@ -195,7 +195,8 @@ impl Test {
         mut delivery: Delivery,
         streams: &mut Streams<'_>,
     ) -> Result<(), EarlyExit> {
-        let (partition, mut held) = (delivery.partition(), Vec::new());
+        let partition = delivery.partition();
+        let mut held = Vec::new();
         delivery.for_each(|record| {
             let index = (record.offset.unsigned_abs() % self.pattern.len().max(1) as u64) as usize;
             let data = self.is_verbose.then(|| record_data(&self.topic, partition, record));
@@ -230,7 +231,8 @@ impl Test {
     }
 
     fn summary(&self, partition: i32, offsets: &[i64]) -> String {
-        let (topic, count) = (&self.topic, offsets.len());
+        let topic = &self.topic;
+        let count = offsets.len();
         let offsets = offsets.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         format!(
             ",\"count\":{count},\"partitions\":[{{\"topic\":{topic},\"partition\":{partition},\"count\":{count},\

@@ -55,7 +55,8 @@ fn last_good_config_outlives_every_failure_of_the_server() {
         (Some("a=3"), Some("3"), ""),
         (None, Some("3"), "down"),
     ] {
-        let (store, mut model) = (disk.boot(), Model(served, false));
+        let store = disk.boot();
+        let mut model = Model(served, false);
         let choice = choose(&store, LOCAL.as_bytes(), &mut model).unwrap();
         assert!(model.1, "{served:?} leaves the node reachable");
         let values = choice.as_ref().map(|it| (it.config.get("a").unwrap(), it.config.get("b").unwrap()));
@@ -142,7 +143,8 @@ fn fetched_config_cannot_close_the_management_port_and_needs_a_request_to_change
 
 #[test]
 fn only_the_first_fetched_config_can_name_operators_and_update_keys() {
-    let (own, other) = (Keys::new(), Keys::new());
+    let own = Keys::new();
+    let other = Keys::new();
     let signer = |keys: &Keys| format!("{PUBLIC_KEYS}={}", SigningKey::load(keys.0.path()).unwrap().public());
     let unsigned = own.config("").replace(&signer(&own), "");
     for (local, kept, served, rejected) in [
@@ -168,7 +170,8 @@ fn only_the_first_fetched_config_can_name_operators_and_update_keys() {
 
 #[test]
 fn invalid_file_opens_the_management_port_unless_the_error_is_in_its_keys() {
-    let (keys, disk) = (Keys::new(), Disk::new(""));
+    let keys = Keys::new();
+    let disk = Disk::new("");
     disk.boot().keep_fetched_config(keys.config("").as_bytes()).unwrap();
     for (text, is_open) in [
         (keys.config("appliance.typo=1"), true),

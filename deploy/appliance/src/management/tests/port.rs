@@ -61,8 +61,10 @@ pub(super) fn boot(disk: &Disk, number: u32) -> Node {
     let store = disk.boot();
     let text = store.config_for_boot().unwrap().unwrap();
     let config = Config::parse(&text).unwrap();
-    let (boot_id, is_supervised) = (number.to_string(), config.get("supervised").is_some());
-    let (config_id, boot_keys) = (fleet::id_of(&text), BootKeys::of(&config, &text));
+    let boot_id = number.to_string();
+    let is_supervised = config.get("supervised").is_some();
+    let config_id = fleet::id_of(&text);
+    let boot_keys = BootKeys::of(&config, &text);
     let facts = Facts { boot_id, config_id, boot_keys, is_supervised, ..Facts::default() };
     let node = Node::new(store.into(), Box::<Model>::default(), facts);
     node.use_config(&config);
@@ -73,7 +75,8 @@ pub(super) fn boot(disk: &Disk, number: u32) -> Node {
 /// The broker does not start in the version `broken`, or with the key `down`, whose value is the error.
 /// Otherwise the keys `state`, `state.of.VERSION` and `leader` describe it.
 fn start_broker(node: &Node, config: &Config) {
-    let (store, mut facts) = (&node.store, server::lock(&node.facts));
+    let store = &node.store;
+    let mut facts = server::lock(&node.facts);
     facts.error = config.get("down").unwrap_or_default().into();
     facts.has_quorum_leader = config.get("leader").map(|value| value == "true");
     facts.broker = match config.get("state").or(config.get(&format!("state.of.{}", store.version()))) {
@@ -89,13 +92,16 @@ fn start_broker(node: &Node, config: &Config) {
 
 /// Returns the node's address and disk.
 fn start(config: &str) -> (String, Arc<Disk>) {
-    let (disk, settings) =
-        (Arc::new(Disk::new(config)), Config::parse(config.as_bytes()).unwrap().management);
-    let (port, socket) = (TcpListener::bind("127.0.0.1:0").unwrap(), disk.folder.join("socket"));
-    let (address, init) = (port.local_addr().unwrap().to_string(), UnixListener::bind(&socket).unwrap());
+    let disk = Arc::new(Disk::new(config));
+    let settings = Config::parse(config.as_bytes()).unwrap().management;
+    let port = TcpListener::bind("127.0.0.1:0").unwrap();
+    let socket = disk.folder.join("socket");
+    let address = port.local_addr().unwrap().to_string();
+    let init = UnixListener::bind(&socket).unwrap();
     let context = keys::context(("key", &settings.key), ("trust", &settings.trust)).unwrap();
     std::thread::spawn(move || server::run(&port, &context, &socket));
-    let (mut node, weak) = (boot(&disk, 0), Arc::downgrade(&disk));
+    let mut node = boot(&disk, 0);
+    let weak = Arc::downgrade(&disk);
     std::thread::spawn(move || {
         for number in 1.. {
             let mut count = 0;
@@ -216,7 +222,8 @@ fn config_that_leaves_the_cluster_unhealthy_is_rolled_back() {
 #[test]
 fn apply_repairs_a_cluster_that_is_down_and_no_response_has_a_secret() {
     let fleet = Fleet::new("ssl.key.password=swordfish\ndown=swordfish is wrong");
-    let (node, mut position) = (&fleet.nodes[0].0, LogPosition::default());
+    let node = &fleet.nodes[0].0;
+    let mut position = LogPosition::default();
     assert_eq!(fleet.client.status(node).unwrap().error, "[hidden] is wrong");
     crate::console::say!("tried swordfish");
     let mut has_line = || fleet.client.logs(node, &mut position).unwrap().contains("tried [hidden]\n");
@@ -229,9 +236,12 @@ fn apply_repairs_a_cluster_that_is_down_and_no_response_has_a_secret() {
 
 #[test]
 fn bad_configs_and_updates_are_rejected_before_anything_is_written() {
-    let (keys, unsigned) = (Keys::new(), update("v6", 6));
-    let ((node, disk), client) = (start(&keys.config("")), Client::new(keys.0.path()).unwrap());
-    let (steps_left, signed) = (disk.steps_left(), keys.sign(&unsigned));
+    let keys = Keys::new();
+    let unsigned = update("v6", 6);
+    let (node, disk) = start(&keys.config(""));
+    let client = Client::new(keys.0.path()).unwrap();
+    let steps_left = disk.steps_left();
+    let signed = keys.sign(&unsigned);
     let config = |more: &str| keys.config(more).into_bytes();
     for (command, body, expected) in [
         (UPDATE, Keys::new().sign(&unsigned), "matches no key"),
@@ -263,7 +273,8 @@ fn bad_configs_and_updates_are_rejected_before_anything_is_written() {
 
 #[test]
 fn client_without_the_operator_key_gets_nothing() {
-    let (keys, other) = (Keys::new(), Keys::new());
+    let keys = Keys::new();
+    let other = Keys::new();
     let (node, _disk) = start(&keys.config(""));
     let reboot = || Client::new(other.0.path())?.call(&node, Command::Reboot, &[]);
     assert_fails(reboot(), "certificate");
@@ -279,7 +290,8 @@ fn client_without_the_operator_key_gets_nothing() {
 
 #[test]
 fn both_operators_reach_a_node_while_its_keys_are_replaced() {
-    let (old, new) = (Keys::new(), Keys::new());
+    let old = Keys::new();
+    let new = Keys::new();
     old.0.file(keys::TRUST_FILE, &[&old, &new].map(|it| os::read(it.0.join(keys::TRUST_FILE))).join("\n"));
     let trust = Config::parse(old.config("").as_bytes()).unwrap().management.trust;
     let both = new.config("").replace("management.trust=", &format!("management.trust={trust} "));
@@ -295,7 +307,8 @@ fn both_operators_reach_a_node_while_its_keys_are_replaced() {
 #[test]
 fn update_over_the_network_stays_on_trial_until_a_request_arrives() {
     let keys = Keys::new();
-    let (disk, signed) = (Disk::new(&keys.config("")), keys.sign(&update("broken", 6)));
+    let disk = Disk::new(&keys.config(""));
+    let signed = keys.sign(&update("broken", 6));
     boot(&disk, 0).handle(Request::new(UPDATE, signed.len() as u64).unwrap(), &mut &signed[..]).unwrap();
     let node = boot(&disk, 1);
     assert!(node.awaits_operator());

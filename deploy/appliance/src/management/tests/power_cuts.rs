@@ -9,7 +9,8 @@ fn outcomes(
     change: impl Fn(&Disk) -> Result<(), String>,
     observe: impl Fn(&Disk) -> String,
 ) -> Vec<String> {
-    let (disk, mut all) = (Disk::new("old=1"), Vec::new());
+    let disk = Disk::new("old=1");
+    let mut all = Vec::new();
     prepare(&disk);
     let paths = || os::names(disk.folder.path()).into_iter().map(|name| disk.folder.join(&name));
     let files: Vec<_> = paths().map(|path| (fs::read(&path).unwrap(), path)).collect();
@@ -18,7 +19,8 @@ fn outcomes(
         work();
         disk.steps_left.swap(i32::MAX, Ordering::Relaxed) >= 0
     };
-    let (mut first, mut second) = (0, 0);
+    let mut first = 0;
+    let mut second = 0;
     loop {
         paths().for_each(|path| fs::remove_file(path).unwrap());
         files.iter().for_each(|(bytes, path)| fs::write(path, bytes).unwrap());
@@ -68,7 +70,8 @@ fn power_cut_during_apply_leaves_the_old_or_the_new_config() {
 
 #[test]
 fn power_cut_during_update_leaves_the_old_or_the_new_system() {
-    let (v6, v7) = (file(&update("v6", 6)), update("v7", 7));
+    let v6 = file(&update("v6", 6));
+    let v7 = update("v7", 7);
     // The slot to overwrite is the spare.
     let prepare = |disk: &Disk| install(disk, &v6).unwrap();
     let observe = |disk: &Disk| disk.boot().version().to_string();

@@ -76,7 +76,8 @@ fn broker_keys_are_tried_and_rolled_back_without_a_reboot() {
 #[test]
 fn trial_without_a_reboot_is_not_confirmed_early_and_ends_at_a_power_cut() {
     let keys = Keys::new();
-    let (old, new) = (keys.config("supervised=1"), keys.config("a.b=1"));
+    let old = keys.config("supervised=1");
+    let new = keys.config("a.b=1");
     let disk = Disk::new(&old);
     let node = boot(&disk, 0);
     let call = |command, body: &str| {

@@ -25,7 +25,8 @@ fn corrupt_truncated_and_incomplete_updates_are_rejected() {
 
 #[test]
 fn signature_covers_headers_and_padding_and_leaves_a_tar_archive() {
-    let (keys, unsigned) = (Keys::new(), update("v1", 1));
+    let keys = Keys::new();
+    let unsigned = update("v1", 1);
     let signed = keys.sign(&Keys::new().sign(&unsigned));
     let trusted = [PublicKey::parse(&SigningKey::load(keys.0.path()).unwrap().public()).unwrap()];
     let verify = |bytes: &[u8]| Update::read(&file(bytes))?.verify_signature(&file(bytes), &trusted);
@@ -44,7 +45,8 @@ fn signature_covers_headers_and_padding_and_leaves_a_tar_archive() {
 
 #[test]
 fn node_with_a_public_key_takes_no_other_update_from_any_medium() {
-    let (keys, unsigned) = (Keys::new(), update("v6", 6));
+    let keys = Keys::new();
+    let unsigned = update("v6", 6);
     let disk = Disk::new(&keys.config("appliance.known.only.to.the.update=1"));
     for bad in [Keys::new().sign(&unsigned), unsigned.clone()] {
         fs::write(disk.folder.join("update.tar"), &bad).unwrap();
@@ -90,7 +92,8 @@ fn only_a_file_on_the_config_partition_downgrades() {
 
 #[test]
 fn newest_attached_update_is_tried_once_until_it_is_detached() {
-    let (disk, attached) = (Disk::new(""), [file(&update("v6", 6)), file(&update("v10", 10))]);
+    let disk = Disk::new("");
+    let attached = [file(&update("v6", 6)), file(&update("v10", 10))];
     for _ in 0..2 {
         assert_eq!(maybe_update(&disk.boot(), &attached), Ok(true));
         assert_eq!(disk.boot().version(), "v10");

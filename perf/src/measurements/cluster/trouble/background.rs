@@ -262,7 +262,8 @@ impl Rig<'_> {
 
     fn measure(self, work: Work) -> io::Result<Figures> {
         let Self { run, volume, cluster } = self;
-        let (node, size) = (cluster.node(0)?, run.mib << 20);
+        let node = cluster.node(0)?;
+        let size = run.mib << 20;
         let mut load = self.small_producer(work)?;
         let is_wide = matches!(work, Work::Bursts | Work::Readers);
         let mut local = self.topic(&[0], if is_wide { PARTITIONS_COUNT } else { 1 })?;
@@ -376,7 +377,8 @@ impl Rig<'_> {
     fn send_bursts(self, placed: &Placed) -> io::Result<()> {
         let burst_size = 2 * self.run.mb_per_second * 1_000_000;
         let count = burst_size.div_ceil((BURST_BATCH_SIZE * PARTITIONS_COUNT) as u64);
-        let (at, batch) = (self.cluster.node(0)?.at, Batch::of_size(BURST_BATCH_SIZE));
+        let at = self.cluster.node(0)?.at;
+        let batch = Batch::of_size(BURST_BATCH_SIZE);
         let burst = ProduceLoad::new(at, placed.topic.clone(), batch, Until::Count(count));
         let burst = ProduceLoad { rate: Some(count as f64 * PARTITIONS_COUNT as f64), ..burst };
         for _ in 0..(self.run.mib << 20).div_ceil(burst_size) {
@@ -389,7 +391,8 @@ impl Rig<'_> {
     /// Small requests to each node make Kafka's request path hot sooner.
     fn flood(self, seconds: f64) -> io::Result<()> {
         for replicas in [[0, 1], [1, 0]] {
-            let (at, placed) = (self.cluster.node(replicas[0] as usize)?.at, self.topic(&replicas, 4)?);
+            let at = self.cluster.node(replicas[0] as usize)?.at;
+            let placed = self.topic(&replicas, 4)?;
             produce::run(&ProduceLoad::new(at, placed.topic, Batch::new(1, 100), Until::seconds(seconds)))?;
         }
         self.cluster.clear()

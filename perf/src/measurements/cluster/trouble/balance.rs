@@ -64,20 +64,23 @@ pub fn measure(run: &Run) -> io::Result<Report> {
 }
 
 fn balance(run: &Run, cluster: &Cluster, placed: &Placed, producer: &mut Producer) -> io::Result<Figures> {
-    let (probe, quiet_from) = (PauseProbe::start_on_both(), producer.now());
+    let probe = PauseProbe::start_on_both();
+    let quiet_from = producer.now();
     producer.run_for(run.quiet_seconds)?;
-    let (begin, server) = (producer.now(), cluster.node(0)?.at.to_string());
+    let begin = producer.now();
+    let server = cluster.node(0)?.at.to_string();
     // The nodes share a volume, which other data may have filled past the default limit.
     let args = ["cluster", "balance", "--execute", "--disk-limit", "100", "--bootstrap-server", &server];
     println!("{}", servers::output(Command::new(&run.setup.corelog).args(args))?);
     let end = producer.now();
-    let (timeline, probed) = (producer.end()?, probe.end().unwrap_or_default());
+    let timeline = producer.end()?;
+    let probed = probe.end().unwrap_or_default();
     let copied_mib = placed.size_on(cluster.node(NODES_COUNT)?) >> 20;
     if copied_mib < run.partition_mib {
         return Err(io::Error::other("the command has moved no partition to the new broker"));
     }
-    let (quiet, p99) =
-        (timeline.quantile_ms(quiet_from..begin, 0.99), timeline.quantile_ms(begin..end, 0.99));
+    let quiet = timeline.quantile_ms(quiet_from..begin, 0.99);
+    let p99 = timeline.quantile_ms(begin..end, 0.99);
     let mut figures = vec![
         ("took_s", end - begin),
         ("copied_mib", copied_mib as f64),

@@ -221,7 +221,9 @@ impl Rig<'_> {
             self.producer.take().map_or_else(|| self.load(cluster, PRODUCER_WARM_SECONDS), Ok)?;
         cluster.clear()?;
         sys::sync_filesystem(&File::open(&self.run.setup.dir)?)?;
-        let (device, cache, run) = (&self.device, self.cache.as_mut(), self.run);
+        let device = &self.device;
+        let cache = self.cache.as_mut();
+        let run = self.run;
         let figures = Round { cluster, producer: &mut producer, device, cache, run }.measure(event)?;
         self.producer = Some(producer);
         Ok(figures)

@@ -31,7 +31,8 @@ pub(super) fn put_svg(out: &mut String, results: &Results) -> fmt::Result {
 <text x="16" y="45" font-size="13">The longest write due in each 100 ms, on a logarithmic scale. The bars show how long the event lasted.</text>"##
     )?;
     for (index, (event, round)) in panels.iter().enumerate() {
-        let (left, top) = (62 + index % 2 * (WIDTH / 2 - 6), TOP + 24 + index / 2 * PANEL_HEIGHT);
+        let left = 62 + index % 2 * (WIDTH / 2 - 6);
+        let top = TOP + 24 + index / 2 * PANEL_HEIGHT;
         writeln!(out, r#"<g transform="translate({left} {top})">"#)?;
         let title = results.title(*event);
         writeln!(out, r##"<text y="-6" font-size="12" font-weight="bold" fill="#1f2328">{title}</text>"##)?;
@@ -51,11 +52,14 @@ fn put_panel(out: &mut String, round: &Value) -> fmt::Result {
     }
     let tick = [1, 2, 5, 10, 20].into_iter().find(|tick| span <= 7.0 * *tick as f64).unwrap_or(60);
     for seconds in (0..=(span - PLOT_LEAD_SECONDS) as usize).step_by(tick) {
-        let (x, y) = (x(seconds as f64), AXES_HEIGHT + 22.0);
+        let x = x(seconds as f64);
+        let y = AXES_HEIGHT + 22.0;
         writeln!(out, r##"<path d="M{x:.1} 0V{AXES_HEIGHT}" stroke="#e1e4e8"/>"##)?;
         writeln!(out, r#"<text x="{x:.1}" y="{y}" text-anchor="middle">{seconds} s</text>"#)?;
     }
-    let (begin, end, bar) = (x(0.0), x(round["seconds"].as_f64().unwrap_or_default()), AXES_HEIGHT + 4.0);
+    let begin = x(0.0);
+    let end = x(round["seconds"].as_f64().unwrap_or_default());
+    let bar = AXES_HEIGHT + 4.0;
     writeln!(
         out,
         r#"<path d="M{begin:.1} {bar}H{end:.1}" stroke="{COLOUR}" stroke-width="3" opacity=".5"/>"#

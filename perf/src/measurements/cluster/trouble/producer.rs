@@ -44,7 +44,8 @@ impl Producer {
         let servers: Vec<String> = cluster.running().map(|node| node.at.to_string()).collect();
         self.send(&format!("{} {} {} {RATE}", servers.join(","), topic.name, topic.partitions))?;
         self.read_until("begin")?;
-        (self.began, self.timeline) = (clock::now(), Timeline::default());
+        self.began = clock::now();
+        self.timeline = Timeline::default();
         Ok(())
     }
 
@@ -87,7 +88,8 @@ impl Producer {
 
     pub fn end(&mut self) -> io::Result<Timeline> {
         self.send("stop")?;
-        let (sent, completed) = (self.read_until("end ")?, self.timeline.writes.len());
+        let sent = self.read_until("end ")?;
+        let completed = self.timeline.writes.len();
         if sent != completed.to_string() {
             return Err(io::Error::other(format!("the producer reported {completed} of {sent} writes")));
         }

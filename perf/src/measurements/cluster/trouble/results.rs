@@ -85,7 +85,8 @@ impl Results {
     /// The table with the goals, for the terminal.
     #[must_use]
     pub fn markdown(&self) -> String {
-        let (mut out, mut notes) = (String::new(), BTreeSet::new());
+        let mut out = String::new();
+        let mut notes = BTreeSet::new();
         let mut table =
             Table::begin(&mut out, cells!["Event", "Figure", "Corelog", "Kafka", "Goal", "Result"]);
         for event in EVENTS {
@@ -207,12 +208,14 @@ impl<'a> Side<'a> {
     fn cell(self, names: &[&str], show: fn(Self, &str) -> String) -> String {
         let mut parts: Vec<String> = names.iter().map(|name| show(self, name)).collect();
         parts.extend((self.failed_count() > 0).then(|| format!("failed writes: {}", self.failed_count())));
-        let (figures, marks) = (parts.join("; "), self.marks().join(", "));
+        let figures = parts.join("; ");
+        let marks = self.marks().join(", ");
         if marks.is_empty() { figures } else { format!("{figures} ({marks})") }
     }
 
     fn note(self) -> String {
-        let (machine, warm_up) = (&self.0["environment"], &self.0["baseline"]["warm_ups"][0]);
+        let machine = &self.0["environment"];
+        let warm_up = &self.0["baseline"]["warm_ups"][0];
         let [version, cpu] =
             [&self.0["version"], &machine["cpu"]].map(|it| quoted(it.as_str().unwrap_or("?")));
         let mut note = match self.rounds().count() {
@@ -323,7 +326,8 @@ mod tests {
 
     #[test]
     fn overloaded_kafka_is_marked_and_decides_no_goal() {
-        let (results, round) = (&mut Results::default(), json!({ "p999_ms": 900, "overloaded": true }));
+        let results = &mut Results::default();
+        let round = json!({ "p999_ms": 900, "overloaded": true });
         check(results, Event::Roll, Server::Kafka, round, "| 900 ms (overloaded) |");
         check(results, Event::Roll, Server::Corelog, json!({ "p999_ms": 20 }), "failed write |  |");
     }
@@ -369,7 +373,8 @@ mod tests {
 
     #[test]
     fn capped_stall_is_marked_and_misses_its_goal() {
-        let (results, round) = (&mut Results::default(), json!({ "outage_ms": 1500, "capped": true }));
+        let results = &mut Results::default();
+        let round = json!({ "outage_ms": 1500, "capped": true });
         check(results, Event::Disk, Server::Kafka, round.clone(), "| 1.5 s (capped) | 2 s | not measured |");
         check(results, Event::DiskFast, Server::Corelog, round, "| 2 s | **missed** |");
     }

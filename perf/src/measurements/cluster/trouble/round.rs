@@ -55,7 +55,8 @@ impl Round<'_> {
         let mut steady = Placed::steady(self.cluster, follower)?;
         let pid = self.cluster.node(victim)?.pid;
         let needs_quiet = large.is_some() || event == Event::Stutter;
-        let (mut causes, probe) = (Causes::begin(self.cluster)?, PauseProbe::start_on_both());
+        let mut causes = Causes::begin(self.cluster)?;
+        let probe = PauseProbe::start_on_both();
         let [quiet, during, recovery] = PHASES.map(Some);
         self.producer.begin(self.cluster, &steady.topic)?;
         let is_overloaded = !self.catch_up(LEAD_SECONDS, FAULT_SECONDS_MAX)?;
@@ -67,7 +68,8 @@ impl Round<'_> {
         }
         causes.end_phase(self.cluster, quiet);
 
-        let (begin, mut figures) = (self.producer.now(), json!({ "overloaded": is_overloaded }));
+        let begin = self.producer.now();
+        let mut figures = json!({ "overloaded": is_overloaded });
         match (event, large) {
             (Event::Rebuild, Some(mut large)) => self.reassign(&mut large, vec![vec![0, 1]])?,
             (Event::Reassign, Some(mut large)) => self.move_replicas(&mut steady, &mut large)?,
@@ -97,7 +99,8 @@ impl Round<'_> {
         let end = self.producer.now();
         causes.end_phase(self.cluster, during);
         self.catch_up(end + PAUSE_SECONDS, end + FAULT_SECONDS_MAX)?;
-        let (timeline, probed) = (self.producer.end()?, probe.end().unwrap_or_default());
+        let timeline = self.producer.end()?;
+        let probed = probe.end().unwrap_or_default();
         causes.end_phase(self.cluster, recovery);
 
         let quiet = quiet_from..begin - BACKLOG_SECONDS_MAX;
@@ -139,7 +142,8 @@ impl Round<'_> {
 
     /// The node runs for 50 ms in every 500, so it never lags for long.
     fn stutter(&mut self, pid: u32) -> io::Result<()> {
-        let (_frozen, end) = (Frozen::process(pid)?, self.producer.now() + self.run.seconds);
+        let _frozen = Frozen::process(pid)?;
+        let end = self.producer.now() + self.run.seconds;
         while self.producer.now() < end {
             for (signal, ms) in [(libc::SIGSTOP, 450), (libc::SIGCONT, 50)] {
                 sys::signal(pid, signal)?;

@@ -69,8 +69,10 @@ impl Client {
         seconds: f64,
         on_window: &mut dyn FnMut(bool),
     ) -> io::Result<[f64; 3]> {
-        let (Load { rate, linger_ms, is_tls, .. }, Topic { name, partitions, .. }) = (load, topic);
-        let (port, tls) = (node.tls_port.filter(|_| is_tls).unwrap_or(node.port), u8::from(is_tls));
+        let Load { rate, linger_ms, is_tls, .. } = load;
+        let Topic { name, partitions, .. } = topic;
+        let port = node.tls_port.filter(|_| is_tls).unwrap_or(node.port);
+        let tls = u8::from(is_tls);
         let [lead, count] = [LEAD_SECONDS, seconds].map(|seconds| (seconds * rate).ceil());
         let input = self.child.stdin.as_mut().expect("the input is piped");
         writeln!(input, "127.0.0.1:{port} {name} {partitions} {rate} {linger_ms} {lead} {count} {tls}")?;

@@ -137,8 +137,8 @@ pub fn library() -> Result<&'static Library, String> {
 impl Library {
     /// The default realm, which applies to a principal name that has no realm.
     pub fn default_realm(&self) -> Option<String> {
-        let (name, mut full) =
-            (self.name("x", PRINCIPAL_NAME).ok()?, Owned(null_mut(), self.gss_release_name));
+        let name = self.name("x", PRINCIPAL_NAME).ok()?;
+        let mut full = Owned(null_mut(), self.gss_release_name);
         // SAFETY: the name is valid, and the other pointers are to locals.
         self.call(|minor| unsafe { (self.gss_canonicalize_name)(minor, name.0, &oid(KRB5), &mut full.0) })
             .ok()?;
@@ -158,13 +158,12 @@ impl Library {
         let values = values.map_err(|_| "a path contains a zero byte")?;
         let pairs: Vec<_> =
             store.iter().zip(&values).map(|((key, _), value)| [key.as_ptr(), value.as_ptr()]).collect();
-        let (list, mechanism) = (List { count: pairs.len() as u32, items: pairs.as_ptr() }, oid(KRB5));
-        let (store, mechanisms) = (
-            if pairs.is_empty() { null() } else { &raw const list },
-            List { count: 1, items: &raw const mechanism },
-        );
-        let (name, mut out) =
-            (name.as_ref().map_or(null_mut(), |name| name.0), Owned(null_mut(), self.gss_release_cred));
+        let list = List { count: pairs.len() as u32, items: pairs.as_ptr() };
+        let mechanism = oid(KRB5);
+        let store = if pairs.is_empty() { null() } else { &raw const list };
+        let mechanisms = List { count: 1, items: &raw const mechanism };
+        let name = name.as_ref().map_or(null_mut(), |name| name.0);
+        let mut out = Owned(null_mut(), self.gss_release_cred);
         // SAFETY: all inputs outlive the call, and the null outputs are optional.
         self.call(|minor| unsafe {
             (self.gss_acquire_cred_from)(
@@ -190,10 +189,13 @@ impl Library {
         token: &[u8],
     ) -> Result<(Context, String, Vec<u8>), String> {
         let mut context = Context(self, Some(Established { handle: null_mut(), credential, target: None }));
-        let (it, mut client, mut flags) = (context.get(), Owned(null_mut(), self.gss_release_name), 0);
+        let it = context.get();
+        let mut client = Owned(null_mut(), self.gss_release_name);
+        let mut flags = 0;
         // SAFETY: the credential is valid, the input outlives the call, and the null arguments are optional.
         let (major, reply) = self.output(|minor, out| unsafe {
-            let (credential, none) = (it.credential.0.0, null_mut());
+            let credential = it.credential.0.0;
+            let none = null_mut();
             (self.gss_accept_sec_context)(
                 minor,
                 &mut it.handle,
@@ -281,8 +283,11 @@ impl Library {
 impl Context {
     /// A client's step: the token to send, and whether the server has authenticated itself.
     pub fn step(&mut self, token: &[u8]) -> Result<(Vec<u8>, bool), String> {
-        let (library, it, none) = (self.0, self.get(), null_mut());
-        let (credential, target) = (it.credential.0.0, it.target.as_ref().map_or(none, |name| name.0));
+        let library = self.0;
+        let it = self.get();
+        let none = null_mut();
+        let credential = it.credential.0.0;
+        let target = it.target.as_ref().map_or(none, |name| name.0);
         let flags = MUTUAL | SEQUENCE | INTEGRITY;
         // SAFETY: the handles are valid, the inputs outlive the call, and the null arguments are optional.
         let (major, token) = library.output(|minor, out| unsafe {
@@ -307,7 +312,8 @@ impl Context {
 
     /// Signs a message without encrypting it.
     pub fn wrap(&mut self, message: &[u8]) -> Result<Vec<u8>, String> {
-        let (library, handle) = (self.0, self.get().handle);
+        let library = self.0;
+        let handle = self.get().handle;
         // SAFETY: the context is valid, and the input outlives the call.
         Ok(library
             .output(|minor, out| unsafe {
@@ -317,7 +323,9 @@ impl Context {
     }
 
     pub fn unwrap(&mut self, token: &[u8]) -> Result<Vec<u8>, String> {
-        let (library, handle, none) = (self.0, self.get().handle, null_mut());
+        let library = self.0;
+        let handle = self.get().handle;
+        let none = null_mut();
         // SAFETY: the context is valid, and the input outlives the call.
         Ok(library
             .output(|minor, out| unsafe {

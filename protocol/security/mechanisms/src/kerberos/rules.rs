@@ -66,10 +66,12 @@ impl Rule {
         let (format, mut rest) = rest.split_once(']')?;
         let components_count: usize = count.parse().ok()?;
         expand(format, &vec![""; components_count.min(9) + 1])?;
-        let (mut filter, mut substitution) = (None, None);
+        let mut filter = None;
+        let mut substitution = None;
         if let Some(tail) = rest.strip_prefix('(') {
             let (pattern, tail) = tail.split_once(')')?;
-            (filter, rest) = (Some(Regex::new(&format!("^(?:{})$", from_java(pattern)?)).ok()?), tail);
+            filter = Some(Regex::new(&format!("^(?:{})$", from_java(pattern)?)).ok()?);
+            rest = tail;
         }
         if let Some(tail) = rest.strip_prefix("s/") {
             let (from, tail) = tail.split_once('/')?;
@@ -118,7 +120,8 @@ fn expand(format: &str, parts: &[&str]) -> Option<String> {
 
 /// Translates Java's replacement syntax, in which `$1x` is group 1 and a backslash escapes.
 fn replacement(java: &str, groups_count: usize) -> Option<String> {
-    let (mut out, mut chars) = (String::new(), java.chars().peekable());
+    let mut out = String::new();
+    let mut chars = java.chars().peekable();
     while let Some(c) = chars.next() {
         match c {
             '\\' => out += &chars.next()?.to_string().replace('$', "$$"),
@@ -188,7 +191,8 @@ mod tests {
             "(", ")", "(.*)", "s/", "/", "s/(.)/", "$1", "$0", "$", "\\", "g", "L", "@", "é", ",DEFAULT",
             "{", "a",
         ];
-        let (mut rng, mut mapped) = (protocol::Rng::new(1), 0);
+        let mut rng = protocol::Rng::new(1);
+        let mut mapped = 0;
         for _ in 0..3000 {
             let mut text = |count| {
                 (0..rng.below(count))

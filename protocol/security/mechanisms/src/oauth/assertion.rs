@@ -39,7 +39,8 @@ impl Assertion {
     }
 
     pub fn create(&self, now_s: i64) -> Result<String, String> {
-        let (mut header, mut claims) = (json!({}), self.claims.clone());
+        let mut header = json!({});
+        let mut claims = self.claims.clone();
         if let Some(path) = &self.template_file {
             let template = jwt::object(&endpoint::read(TEMPLATE_FILE, path)?);
             let template = template.ok_or_else(|| format!("{TEMPLATE_FILE}: {path} is not a JSON object"))?;
@@ -49,7 +50,8 @@ impl Assertion {
                 }
             }
         }
-        (header["alg"], header["typ"]) = (json!(self.algorithm), json!("JWT"));
+        header["alg"] = json!(self.algorithm);
+        header["typ"] = json!("JWT");
         for (name, offset_s) in [("iat", 0), ("exp", self.lifetime_s), ("nbf", -self.not_before_s)] {
             claims[name] = json!(now_s + offset_s);
         }
@@ -68,7 +70,8 @@ impl Assertion {
 }
 
 pub(super) fn sign(header: &Value, claims: &Value, key: &[u8]) -> Option<String> {
-    let (unsigned, rng) = (jwt::unsigned(header, claims), SystemRandom::new());
+    let unsigned = jwt::unsigned(header, claims);
+    let rng = SystemRandom::new();
     let signature = match header["alg"].as_str()? {
         "RS256" => {
             let key = RsaKeyPair::from_pkcs8(key).or_else(|_| RsaKeyPair::from_der(key)).ok()?;

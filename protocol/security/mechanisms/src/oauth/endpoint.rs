@@ -85,8 +85,10 @@ impl Endpoint {
                 endpoint.client.insert(client.map_err(|cause| format!("the TLS options of {key}: {cause}"))?);
             // In Java 0 means no timeout.
             let bounded = |time: Duration| if time.is_zero() { Duration::from_secs(60) } else { time };
-            (client.connect_timeout, client.timeout) = (bounded(connect_timeout), bounded(timeout));
-            (client.body_size_max, client.accepts_unclean_close) = (BODY_SIZE_MAX, true);
+            client.connect_timeout = bounded(connect_timeout);
+            client.timeout = bounded(timeout);
+            client.body_size_max = BODY_SIZE_MAX;
+            client.accepts_unclean_close = true;
         } else if !url.starts_with("file:") {
             return Err(format!("{key} must start with http://, https:// or file:"));
         }
@@ -110,8 +112,10 @@ impl Endpoint {
         let form: Vec<String> =
             request.form.iter().map(|(name, value)| format!("{name}={}", escape(value))).collect();
         headers.extend(form.first().map(|_| ("content-type", "application/x-www-form-urlencoded")));
-        let (began, mut retries) = (Instant::now(), request.retries);
-        let (mut url, mut redirects_count) = (self.url.clone(), 0);
+        let began = Instant::now();
+        let mut retries = request.retries;
+        let mut url = self.url.clone();
+        let mut redirects_count = 0;
         loop {
             let response = if form.is_empty() {
                 client.get(&url, &headers)
@@ -123,7 +127,8 @@ impl Endpoint {
                 Ok(response) if matches!(response.status, 301..=303 | 307 | 308) => {
                     match request.redirect(&url, &response, redirects_count) {
                         Ok(target) => {
-                            (url, redirects_count) = (target, redirects_count + 1);
+                            url = target;
+                            redirects_count = redirects_count + 1;
                             continue;
                         }
                         Err(why) => (
@@ -148,7 +153,8 @@ impl Endpoint {
                 return Err(format!("{}: {cause}", self.key));
             }
             std::thread::sleep(retries.backoff);
-            (url, redirects_count) = (self.url.clone(), 0);
+            url = self.url.clone();
+            redirects_count = 0;
             retries.count_max -= 1;
             retries.backoff *= if retries.time_max.is_some() { 2 } else { 1 };
         }
@@ -275,7 +281,8 @@ mod tests {
 
     #[test]
     fn a_redirect_is_followed_unless_it_changes_the_scheme_or_leaks_credentials() {
-        let (own, other) = (server(), server());
+        let own = server();
+        let other = server();
         let get = Request::default();
         let authorized = Request { authorization: Some("Bearer secret".into()), ..Request::default() };
         let post = Request { form: vec![("client_secret", "secret")], ..Request::default() };

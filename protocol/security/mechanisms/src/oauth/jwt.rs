@@ -27,7 +27,8 @@ impl<'a> Jwt<'a> {
         let parse = || {
             let (signed, signature) = token.rsplit_once('.')?;
             let (header, claims) = signed.split_once('.')?;
-            let (header, claims) = (object(&decode(header)?)?, object(&decode(claims)?)?);
+            let header = object(&decode(header)?)?;
+            let claims = object(&decode(claims)?)?;
             Some(Self { header, claims, signed, signature: decode(signature)? })
         };
         let jwt = parse().ok_or("the token is not a JWT")?;

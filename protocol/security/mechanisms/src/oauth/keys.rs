@@ -97,7 +97,8 @@ impl Keys {
     }
 
     pub fn verify(&self, token: &Jwt<'_>) -> Result<(), &'static str> {
-        let (shared, source) = (&self.0, &self.0.source);
+        let shared = &self.0;
+        let source = &self.0.source;
         let mut state = lock(&shared.state);
         let lacks_key = state.is_expired(source) || !state.set.has_key_for(token);
         if lacks_key {
@@ -165,7 +166,8 @@ impl Shared {
             let bytes = self.source.endpoint.fetch(&Request { authorization, form: Vec::new(), retries })?;
             KeySet::parse(&bytes, self.source.accepts_use).map_err(|cause| format!("the JWKS: {cause}"))
         });
-        let (mut state, ended_at) = (lock(&self.state), Instant::now());
+        let mut state = lock(&self.state);
+        let ended_at = Instant::now();
         let backoff = state.last.and_then(|it| it.backoff).map_or(INTERVAL_MIN, |it| BACKOFF_MAX.min(it * 2));
         state.last = Some(Attempt {
             ended_at,
@@ -174,7 +176,8 @@ impl Shared {
         });
         state.requested_at = None;
         self.changed.notify_all();
-        (state.set, state.fetched_at) = (Arc::new(set?), Some(ended_at));
+        state.set = Arc::new(set?);
+        state.fetched_at = Some(ended_at);
         Ok(())
     }
 }

@@ -101,9 +101,10 @@ impl Initiator {
             Source::Unsecured { claims, lifetime_s } => {
                 // `iat` is rounded down to whole seconds, so that a server that allows no clock skew does not
                 // see it as being in the future.
-                let (mut claims, now_ms) = (claims.clone(), now_ms());
-                (claims["iat"], claims["exp"]) =
-                    (json!(now_ms / 1000), json!((now_ms + lifetime_s * 1000) as f64 / 1000.0));
+                let mut claims = claims.clone();
+                let now_ms = now_ms();
+                claims["iat"] = json!(now_ms / 1000);
+                claims["exp"] = json!((now_ms + lifetime_s * 1000) as f64 / 1000.0);
                 Ok(jwt::unsigned(&json!({"alg": "none"}), &claims) + ".")
             }
             Source::Given(token) => token.get(),
@@ -216,7 +217,8 @@ fn kafka(options: Options<'_>, refreshed: impl Fn(Grant) -> Source) -> Result<So
         None => Assertion::new(options).map(Credential::Assertion),
     };
     let id = either("sasl.oauthbearer.client.credentials.client.id", "clientId");
-    let (mut authorization, mut form) = (None, vec![text("grant_type", "client_credentials")]);
+    let mut authorization = None;
+    let mut form = vec![text("grant_type", "client_credentials")];
     if retriever == "JwtBearerJwtRetriever" {
         form = vec![
             text("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer"),
@@ -226,8 +228,8 @@ fn kafka(options: Options<'_>, refreshed: impl Fn(Grant) -> Source) -> Result<So
         form.extend([text("client_assertion_type", JWT_ASSERTION), ("client_assertion", assertion()?)]);
         form.extend(id.map(|id| text("client_id", id)));
     } else {
-        let (id, secret) =
-            (id?, either("sasl.oauthbearer.client.credentials.client.secret", "clientSecret")?);
+        let id = id?;
+        let secret = either("sasl.oauthbearer.client.credentials.client.secret", "clientSecret")?;
         let is_escaped = options.flag("sasl.oauthbearer.header.urlencode", false)?;
         authorization = Some(if is_escaped { escaped_basic(id, secret) } else { basic(id, secret) });
     }
@@ -243,7 +245,8 @@ fn of_strimzi(options: Options<'_>, refreshed: impl Fn(Grant) -> Source) -> Resu
         return Ok(Source::Given(token));
     }
     let endpoint = Endpoint::of_strimzi(options, "oauth.token.endpoint.uri")?;
-    let (id, secret) = (options.required("oauth.client.id")?, options.get("oauth.client.secret"));
+    let id = options.required("oauth.client.id")?;
+    let secret = options.get("oauth.client.secret");
     let assertion =
         Credential::of_strimzi(options, "oauth.client.assertion", "oauth.client.assertion.location");
     let refresh_token =

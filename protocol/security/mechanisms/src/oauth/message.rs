@@ -18,7 +18,8 @@ impl<'a> Initial<'a> {
             "" => None,
             id => Some(id.strip_prefix("a=")?.replace("=2C", ",").replace("=3D", "=")),
         };
-        let (mut token, mut extensions) = (None, Vec::new());
+        let mut token = None;
+        let mut extensions = Vec::new();
         for pair in pairs.strip_prefix(SEPARATOR)?.strip_suffix("\u{1}\u{1}")?.split(SEPARATOR) {
             match pair.split_once('=')? {
                 ("auth", value) if token.is_none() => {

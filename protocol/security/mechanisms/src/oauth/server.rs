@@ -209,10 +209,8 @@ fn kafka(options: Options<'_>, warn: Warn) -> Result<(Proof, Rules), String> {
         return Err(format!("{key}: {class} is a Java class that Corelog cannot run on a listener"));
     }
     let expected = |claim: &str| {
-        let (key, waiver) = (
-            format!("sasl.oauthbearer.expected.{claim}"),
-            format!("sasl.oauthbearer.allow.unverified.{claim}"),
-        );
+        let key = format!("sasl.oauthbearer.expected.{claim}");
+        let waiver = format!("sasl.oauthbearer.allow.unverified.{claim}");
         match options.get(&key).filter(|value| value.contains(|c: char| c != ',' && !c.is_whitespace())) {
             None if !options.flag(&waiver, false)? => Err(format!("set {key}, or {waiver}=true")),
             value => Ok(value),

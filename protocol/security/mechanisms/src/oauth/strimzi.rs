@@ -121,8 +121,8 @@ pub(super) fn validator(options: Options<'_>, warn: Warn) -> Result<(Proof, Rule
 
 fn jwks(options: Options<'_>, authorization: Authorization) -> Result<Source, String> {
     let seconds = |key, default| options.number(key, default).map(Duration::from_secs);
-    let (refresh, expiry) =
-        (seconds("oauth.jwks.refresh.seconds", 300)?, seconds("oauth.jwks.expiry.seconds", 360)?);
+    let refresh = seconds("oauth.jwks.refresh.seconds", 300)?;
+    let expiry = seconds("oauth.jwks.expiry.seconds", 360)?;
     if expiry <= refresh {
         return Err("oauth.jwks.expiry.seconds must be greater than oauth.jwks.refresh.seconds".into());
     }
@@ -149,8 +149,8 @@ fn users(options: Options<'_>) -> Result<Vec<UserClaim>, String> {
     }
     let mut users = Vec::new();
     for kind in ["oauth.username", "oauth.fallback.username"] {
-        let (key, prefix) =
-            (format!("{kind}.claim"), options.raw(&format!("{kind}.prefix")).unwrap_or_default());
+        let key = format!("{kind}.claim");
+        let prefix = options.raw(&format!("{kind}.prefix")).unwrap_or_default();
         match options.get(&key) {
             Some(_) if users.is_empty() && kind != "oauth.username" => {
                 return Err(format!("{key} needs oauth.username.claim"));

@@ -40,7 +40,8 @@ struct Provider {
 
 impl Provider {
     fn start(body: &str) -> Self {
-        let (listener, store) = (TcpListener::bind("127.0.0.1:0").unwrap(), format!("{TLS_DATA}/server.pem"));
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let store = format!("{TLS_DATA}/server.pem");
         let settings =
             tls::Settings::of_client(&|key| (key == "ssl.keystore.location").then_some(store.as_str()));
         let context = tls::Context::load(&settings.unwrap()).unwrap();
@@ -48,7 +49,9 @@ impl Provider {
         let state = Arc::new(Mutex::new((200, body.to_owned(), Vec::new())));
         let shared = Arc::clone(&state);
         let serve = move |mut socket: TcpStream| {
-            let (mut session, mut request, mut buffer) = (context.accept().unwrap(), Vec::new(), [0; 8192]);
+            let mut session = context.accept().unwrap();
+            let mut request = Vec::new();
+            let mut buffer = [0; 8192];
             session.handshake(&mut socket).ok()?;
             while !session.has_plaintext() {
                 let size = socket.read(&mut buffer).ok().filter(|size| *size > 0)?;
@@ -71,7 +74,8 @@ impl Provider {
 
     fn respond(&self, status: u16, body: &str) {
         let mut state = self.state.lock().unwrap();
-        (state.0, state.1) = (status, body.to_owned());
+        state.0 = status;
+        state.1 = body.to_owned();
     }
 
     /// The requests since the last call.
@@ -199,7 +203,8 @@ fn kafkas_validator_rejects_a_token_that_breaks_any_rule() {
 
 #[test]
 fn unusable_oauthbearer_settings_are_rejected_with_their_cause() {
-    let (provider, file) = (Provider::start(EC_KEYS), kafka(&format!("file:{DATA}/ec.json")));
+    let provider = Provider::start(EC_KEYS);
+    let file = kafka(&format!("file:{DATA}/ec.json"));
     let jwks = strimzi(&format!("oauth.jwks.endpoint.uri={}", provider.url));
     for (settings, cause) in [
         (kafka("file:/forbidden"), "add its value to -Dorg.apache.kafka.sasl.oauthbearer.allowed.urls"),
@@ -246,7 +251,8 @@ fn an_unknown_kid_refreshes_the_jwks_only_after_the_minimum_refresh_pause() {
             format!("oauth.jwks.endpoint.uri={} oauth.jwks.refresh.min.pause.seconds={pause}", provider.url);
         acceptor(&strimzi(&settings)).unwrap()
     };
-    let (eager, patient) = (with_pause(0), with_pause(3600));
+    let eager = with_pause(0);
+    let patient = with_pause(3600);
     provider.respond(200, EC_KEYS);
     assert_eq!([verdict(&eager, RSA_TOKEN), verdict(&patient, RSA_TOKEN)], ["alice"; 2]);
     assert_eq!(verdict(&patient, EC_TOKEN), "the JWKS has no key with the token's kid");
@@ -381,7 +387,8 @@ fn a_signature_verifies_only_under_its_own_algorithm() {
 
 #[test]
 fn introspection_accepts_only_an_active_token_and_falls_back_to_userinfo() {
-    let (provider, users) = (Provider::start(""), Provider::start(r#"{"sub":"bob"}"#));
+    let provider = Provider::start("");
+    let users = Provider::start(r#"{"sub":"bob"}"#);
     let acceptor = acceptor(&strimzi(&format!(
         "oauth.introspection.endpoint.uri={} oauth.userinfo.endpoint.uri={} oauth.client.id=a oauth.client.secret=b",
         provider.url, users.url
@@ -406,8 +413,8 @@ fn introspection_accepts_only_an_active_token_and_falls_back_to_userinfo() {
 
 #[test]
 fn plain_takes_a_client_secret_or_an_access_token() {
-    let (keys, tokens) =
-        (Provider::start(EC_KEYS), Provider::start(&json!({"access_token": EC_TOKEN}).to_string()));
+    let keys = Provider::start(EC_KEYS);
+    let tokens = Provider::start(&json!({"access_token": EC_TOKEN}).to_string());
     let base = strimzi(&format!(
         "sasl.server.callback.handler.class={STRIMZI_PLAIN_VALIDATOR} oauth.jwks.endpoint.uri={}",
         keys.url
@@ -527,8 +534,8 @@ fn each_login_handler_sends_its_grant() {
 
 #[test]
 fn strimzis_handlers_escape_the_client_id_and_secret_for_the_token_endpoint() {
-    let (keys, tokens) =
-        (Provider::start(EC_KEYS), Provider::start(&json!({"access_token": EC_TOKEN}).to_string()));
+    let keys = Provider::start(EC_KEYS);
+    let tokens = Provider::start(&json!({"access_token": EC_TOKEN}).to_string());
     let endpoints = format!("oauth.jwks.endpoint.uri={} oauth.token.endpoint.uri={}", keys.url, tokens.url);
     let login = format!("sasl.login.callback.handler.class={STRIMZI_LOGIN} {endpoints}");
     initiator(&format!("{login} oauth.client.id=urn:a oauth.client.secret=b+%/=")).unwrap().token().unwrap();
@@ -554,7 +561,8 @@ fn a_jwks_request_has_a_user_agent_and_accepts_the_media_type_of_key_sets() {
 fn mutated_jwts_key_sets_and_sasl_messages_cause_no_panic_or_false_acceptance() {
     let mut rng = protocol::Rng::new(1);
     let mut change = |text: &[u8]| {
-        let (mut bytes, at) = (text.to_vec(), rng.below(text.len() as u64) as usize);
+        let mut bytes = text.to_vec();
+        let at = rng.below(text.len() as u64) as usize;
         let byte = b"\x01\x00\xff.,=\"{}[]A-_ 0"[rng.below(16) as usize];
         match rng.below(4) {
             0 => bytes.truncate(at),
@@ -569,7 +577,8 @@ fn mutated_jwts_key_sets_and_sasl_messages_cause_no_panic_or_false_acceptance() 
     assert!(Initial::parse(&message.encode()).as_ref() == Some(&message));
     let pairs = [(RSA_KEYS, RSA_TOKEN, EC_TOKEN), (EC_KEYS, EC_TOKEN, RSA_TOKEN)];
     for (keys, token, foreign) in pairs.repeat(1000) {
-        let (set, original) = (KeySet::parse(keys.as_bytes(), |_| true).unwrap(), Jwt::parse(token).unwrap());
+        let set = KeySet::parse(keys.as_bytes(), |_| true).unwrap();
+        let original = Jwt::parse(token).unwrap();
         if let Ok(changed) = Jwt::parse(&String::from_utf8_lossy(&change(token.as_bytes()))) {
             let is_same = (changed.signed, &changed.signature) == (original.signed, &original.signature);
             assert_eq!(set.verify(&changed).is_ok(), is_same);

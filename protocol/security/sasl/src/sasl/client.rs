@@ -73,7 +73,8 @@ impl Exchange {
     pub fn start(login: &Login, rng: &mut SecretRng) -> (Self, Vec<u8>) {
         match login.mechanism {
             Mechanism::Scram(hash) => {
-                let (nonce, extension) = (rng.nonce(), if login.is_token { ",tokenauth=true" } else { "" });
+                let nonce = rng.nonce();
+                let extension = if login.is_token { ",tokenauth=true" } else { "" };
                 let bare = format!("n={},r={nonce}{extension}", scram::escape(&login.user));
                 let token = format!("n,,{bare}").into_bytes();
                 (Self::ScramFirst { hash, nonce, bare }, token)

@@ -40,7 +40,8 @@ impl Hash {
     /// PBKDF2. It takes milliseconds, so a shard runs it in a job.
     #[must_use]
     pub fn salted_password(self, password: &Secret, salt: &[u8], iterations: i32) -> Secret {
-        let (password, rounds) = (password.expose(), iterations.max(1).unsigned_abs());
+        let password = password.expose();
+        let rounds = iterations.max(1).unsigned_abs();
         match self {
             Self::Sha256 => Secret::new(pbkdf2::pbkdf2_hmac_array::<Sha256, 32>(password, salt, rounds)),
             Self::Sha512 => Secret::new(pbkdf2::pbkdf2_hmac_array::<Sha512, 64>(password, salt, rounds)),
@@ -80,7 +81,8 @@ impl Hash {
 
 /// `None` if the lengths differ.
 pub(super) fn xor(left: &Secret, right: &Secret) -> Option<Secret> {
-    let (left, right) = (left.expose(), right.expose());
+    let left = left.expose();
+    let right = right.expose();
     (left.len() == right.len())
         .then(|| Secret::new(left.iter().zip(right).map(|(a, b)| a ^ b).collect::<Vec<_>>()))
 }

@@ -101,7 +101,8 @@ impl Exchange {
                 let nonce = format!("{}{}", first.nonce, rng.nonce());
                 let reply =
                     format!("r={nonce},s={},i={}", scram::encode(&credential.salt), credential.iterations);
-                let (client_nonce_len, transcript) = (first.nonce.len(), format!("{},{reply}", first.bare));
+                let client_nonce_len = first.nonce.len();
+                let transcript = format!("{},{reply}", first.bare);
                 *self = Self::Challenged(Box::new(Challenge {
                     user: first.user,
                     is_token: first.is_token,

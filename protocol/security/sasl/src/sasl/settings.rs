@@ -94,7 +94,8 @@ impl<'a> Source<'a> {
     /// The settings of a listener.
     pub fn listener(self, listener: &str) -> Result<Listener, String> {
         let (key, names) = self.most_specific(listener, None, "sasl.enabled.mechanisms");
-        let (mut enabled, mut external) = (Vec::<Enabled>::new(), Vec::new());
+        let mut enabled = Vec::<Enabled>::new();
+        let mut external = Vec::new();
         for name in names.unwrap_or("GSSAPI").split(',').map(str::trim).filter(|name| !name.is_empty()) {
             let mechanism = mechanism(&key, name)?;
             let mut passwords = BTreeMap::new();

@@ -84,7 +84,8 @@ fn no_changed_or_truncated_token_authenticates() {
 
 #[test]
 fn scram_client_follows_the_example_of_rfc_7677() {
-    let (nonce, tail) = ("rOprNGfwEbeRWgbNEkqO", "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0");
+    let nonce = "rOprNGfwEbeRWgbNEkqO";
+    let tail = "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
     let first = || client::Exchange::ScramFirst {
         hash: Hash::Sha256,
         nonce: nonce.into(),
@@ -113,7 +114,8 @@ fn scram_client_follows_the_example_of_rfc_7677() {
 
 #[test]
 fn scram_accepts_the_servers_nonce_alone_or_after_the_clients() {
-    let (hash, salted) = (Hash::Sha512, Secret::new("pässword"));
+    let hash = Hash::Sha512;
+    let salted = Secret::new("pässword");
     for (prefix, is_accepted) in [("", true), ("abc", true), ("abcabc", false), ("x", false)] {
         let mut server = Exchange::default();
         let bare = "n=a=2Cb=3Dc,r=abc,unknown=extension";

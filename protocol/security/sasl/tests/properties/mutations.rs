@@ -6,11 +6,13 @@ use security::secret::{Secret, SecretRng};
 pub fn inputs(seeds: &[&[u8]], count: usize) -> Vec<Vec<u8>> {
     let mut rng = SecretRng::new(&Secret::default(), 0);
     let changed = seeds.iter().cycle().take(count).map(|seed| {
-        let (mut input, random) = (seed.to_vec(), rng.bytes());
+        let mut input = seed.to_vec();
+        let random = rng.bytes();
         for edit in random.chunks(8).take(1 + usize::from(random[31] % 4)) {
             let place =
                 |at: usize, len: usize| usize::from(u16::from_be_bytes([edit[at], edit[at + 1]])) % len;
-            let (at, from) = (place(0, input.len() + 1), place(2, seed.len()));
+            let at = place(0, input.len() + 1);
+            let from = place(2, seed.len());
             let end = input.len().min(at + 1);
             let (range, new) = match edit[4] % 8 {
                 0 | 1 => (at..end, &edit[5..6]),

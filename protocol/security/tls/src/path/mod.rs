@@ -143,7 +143,8 @@ impl Validator<'_> {
     ) -> Result<(), Rejection> {
         let mut key = anchor.public_key();
         for it in path.iter().rev() {
-            let (message, signature) = (it.tbs_certificate.as_ref(), &it.signature_value.data);
+            let message = it.tbs_certificate.as_ref();
+            let signature = &it.signature_value.data;
             if it.signature.algorithm != it.signature_algorithm.algorithm
                 || !(self.is_signed)(key, &it.signature, message, signature)
             {

@@ -33,7 +33,8 @@ impl Name {
 
 impl Attribute {
     fn of(attribute: &AttributeTypeAndValue<'_>) -> Self {
-        let (oid, value) = (attribute.attr_type(), attribute.attr_value());
+        let oid = attribute.attr_type();
+        let value = attribute.attr_value();
         match (keyword(&oid.to_id_string()), value.tag(), str::from_utf8(value.data)) {
             (Some(keyword), Tag::PrintableString | Tag::Utf8String, Ok(text)) => {
                 let words = text.trim_matches(|c| c <= ' ').split(' ').filter(|word| !word.is_empty());

@@ -20,7 +20,8 @@ pub fn check(path: &[&X509Certificate<'_>]) -> Result<(), Rejection> {
     // How many more certificates may lack a policy, map policies, and use anyPolicy.
     let [mut explicit, mut mapping, mut any] = [u32::MAX; 3];
     for (depth, certificate) in path.iter().enumerate().rev() {
-        let (is_issuer, is_rollover) = (depth > 0, is_self_issued(certificate));
+        let is_issuer = depth > 0;
+        let is_rollover = is_self_issued(certificate);
         expected = asserted(certificate, &expected, any > 0 || (is_issuer && is_rollover))?;
         let may_map = mapping > 0;
         if !is_rollover {
@@ -77,9 +78,11 @@ fn mapped<'a>(
     mappings: &'a [PolicyMapping<'_>],
     may_map: bool,
 ) -> Result<Policies<'a>, Rejection> {
-    let (mut unmapped, mut targets) = (valid.clone(), Policies::new());
+    let mut unmapped = valid.clone();
+    let mut targets = Policies::new();
     for mapping in mappings {
-        let (from, to) = (mapping.issuer_domain_policy.as_bytes(), mapping.subject_domain_policy.as_bytes());
+        let from = mapping.issuer_domain_policy.as_bytes();
+        let to = mapping.subject_domain_policy.as_bytes();
         if from == ANY_POLICY || to == ANY_POLICY {
             return Err(Rejection::Rule("a CA maps a certificate policy to or from anyPolicy"));
         }

@@ -54,7 +54,8 @@ impl Crl {
         let Ok(([], list)) = CertificateRevocationList::from_der(der) else {
             return Err("a CRL is malformed");
         };
-        let (mut scope, mut authority_key_id) = (Scope::default(), None);
+        let mut scope = Scope::default();
+        let mut authority_key_id = None;
         for extension in list.extensions() {
             match extension.parsed_extension() {
                 ParsedExtension::IssuingDistributionPoint(it) => {

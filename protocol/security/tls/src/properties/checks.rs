@@ -28,7 +28,9 @@ pub fn jks(bytes: &[u8]) {
 pub fn subject(bytes: &[u8]) {
     let Ok((_, name)) = X509Name::from_der(bytes) else { return };
     let text = rfc2253(&name);
-    let (mut chars, mut commas_count, mut equals_count) = (text.chars(), 0, 0);
+    let mut chars = text.chars();
+    let mut commas_count = 0;
+    let mut equals_count = 0;
     while let Some(c) = chars.next() {
         match c {
             '\\' => assert!(chars.next().is_some(), "{text:?}"),
@@ -58,7 +60,8 @@ pub fn rules(bytes: &[u8]) {
 /// rules.
 pub fn path(mut bytes: &[u8]) {
     const NOW_S: i64 = 1_800_000_000;
-    let (mut certificates, mut crls) = (Vec::new(), Vec::new());
+    let mut certificates = Vec::new();
+    let mut crls = Vec::new();
     while let Ok((rest, _)) = Any::from_der(bytes) {
         let der = &bytes[..bytes.len() - rest.len()];
         certificates.extend(X509Certificate::from_der(der).map(|(_, certificate)| certificate));
@@ -67,7 +70,8 @@ pub fn path(mut bytes: &[u8]) {
     }
     let [own, chain @ .., anchor] = &certificates[..] else { return };
     let anchors = std::slice::from_ref(anchor);
-    let (valid, wrong): (IsSigned, IsSigned) = (|_, _, _, _| true, |_, _, _, _| false);
+    let valid: IsSigned = |_, _, _, _| true;
+    let wrong: IsSigned = |_, _, _, _| false;
     for usage in [Usage::Client, Usage::Server] {
         let plain = Validator { usage, now_s: NOW_S, crls: &[], is_signed: valid };
         let passes = |validator: Validator<'_>| validator.search(own, chain, anchors).is_ok();

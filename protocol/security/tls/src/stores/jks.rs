@@ -84,7 +84,8 @@ impl<'a> Reader<'a> {
         let mut entries = Vec::new();
         for _ in 0..self.number(4)? {
             let tag = self.number(4)?;
-            let (_alias, _time) = (self.sized(2)?, self.take(8)?);
+            let _alias = self.sized(2)?;
+            let _time = self.take(8)?;
             let (protected_key, count) = match tag {
                 1 => (Some(self.sized(4)?), self.number(4)?),
                 2 => (None, 1),

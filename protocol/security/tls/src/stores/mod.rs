@@ -28,7 +28,8 @@ pub struct KeyEntry {
 
 /// Fails if there is no key.
 pub fn keys(store: &Store, key_password: Option<&Secret>) -> Result<Vec<KeyEntry>, String> {
-    let (password, key_password) = (text(store.password.as_ref()), text(key_password));
+    let password = text(store.password.as_ref());
+    let key_password = text(key_password);
     load(store, "private key", |bytes| match Format::of(bytes) {
         Format::Jks => {
             let password = password.ok_or("ssl.keystore.password is not set")?;

@@ -83,7 +83,8 @@ fn decrypt(der: &[u8], password: &str) -> Result<Vec<u8>, &'static str> {
     let derive = |kind, size| {
         derive_key_utf8::<sha1::Sha1>(password, salt.data, kind, iterations, size).map_err(|_| WRONG)
     };
-    let (key, iv) = (derive(Pkcs12KeyType::EncryptionKey, 24)?, derive(Pkcs12KeyType::Iv, 8)?);
+    let key = derive(Pkcs12KeyType::EncryptionKey, 24)?;
+    let iv = derive(Pkcs12KeyType::Iv, 8)?;
     let cipher = cbc::Decryptor::<des::TdesEde3>::new_from_slices(&key, &iv).map_err(|_| MALFORMED)?;
     cipher.decrypt_padded_vec::<Pkcs7>(encrypted.data).map_err(|_| WRONG)
 }

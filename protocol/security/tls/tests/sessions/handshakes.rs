@@ -57,8 +57,10 @@ impl Write for Wire<'_> {
 /// The client's and the server's session with the client's user name, or the first failure.
 fn connect(server: &str, client: &str, host: &str) -> Result<(Session, Session, Option<String>), String> {
     let context = load(server)?;
-    let (mut client, mut server) = (load(client)?.connect(host)?, context.accept()?);
-    let (mut up, mut down) = (VecDeque::new(), VecDeque::new());
+    let mut client = load(client)?.connect(host)?;
+    let mut server = context.accept()?;
+    let mut up = VecDeque::new();
+    let mut down = VecDeque::new();
     let is_done = |result: io::Result<()>| match result {
         Err(error) if error.kind() != ErrorKind::WouldBlock => Err(error.to_string()),
         result => Ok(result.is_ok()),
@@ -297,7 +299,8 @@ fn a_session_is_resumed_only_without_client_auth() {
                 let name = ServerName::try_from("localhost").unwrap();
                 let mut client = ClientConnection::new(Arc::clone(&config), name).unwrap();
                 let mut server = context.accept().unwrap();
-                let (mut up, mut down) = (VecDeque::<u8>::new(), VecDeque::<u8>::new());
+                let mut up = VecDeque::<u8>::new();
+                let mut down = VecDeque::<u8>::new();
                 for _ in 0..4 {
                     while client.wants_write() {
                         client.write_tls(&mut up).unwrap();
@@ -335,7 +338,8 @@ fn decrypted_bytes_arrive_in_order_with_any_fragmentation_and_read_size() {
     let sent: Vec<u8> = (0..100_000_u32).map(|number| (number % 251) as u8).collect();
     for (piece_size, room) in [(1, 7), (4_000, 1), (17_000, 16_384), (200_000, 50_000)] {
         let (mut client, mut server, _) = connect(SERVER, CLIENT, "localhost").unwrap();
-        let (mut wire, mut received) = (Vec::new(), Vec::new());
+        let mut wire = Vec::new();
+        let mut received = Vec::new();
         client.encrypt(&sent).unwrap();
         client.close(&mut wire);
         let mut take = |bytes: &[u8]| received.write(&bytes[..bytes.len().min(room)]).unwrap();
@@ -383,7 +387,8 @@ fn foreign_server(
 
 /// Runs a handshake between our session and plain rustls, and delivers the tickets that follow it.
 fn handshake_with(ours: &mut Session, peer: &mut rustls::Connection) -> Result<(), String> {
-    let (mut up, mut down) = (VecDeque::<u8>::new(), VecDeque::<u8>::new());
+    let mut up = VecDeque::<u8>::new();
+    let mut down = VecDeque::<u8>::new();
     for _ in 0..4 {
         while peer.wants_write() {
             peer.write_tls(&mut up).unwrap();
@@ -452,7 +457,8 @@ fn a_flood_of_key_updates_is_decrypted_in_bounded_steps_and_data_is_not() {
                 peer.write_tls(&mut wire).unwrap();
             }
         }
-        let (mut received, mut count) = (Vec::new(), 1);
+        let mut received = Vec::new();
+        let mut count = 1;
         server.decrypt_bounded(&wire, |bytes| received.write(bytes).unwrap()).unwrap();
         while server.has_deferred() {
             server.decrypt_deferred(|bytes| received.write(bytes).unwrap()).unwrap();
@@ -470,7 +476,8 @@ fn a_flood_of_key_updates_is_decrypted_in_bounded_steps_and_data_is_not() {
 #[test]
 fn replacement_tls_stores_must_keep_the_dn_and_sans_and_be_compatible_with_the_old_stores() {
     let named = |name: &str| format!("keystore.key=<client.key keystore.certificate.chain=<{name} {CLIENT}");
-    let (dn, san) = (" allow.dn.changes=true", " allow.san.changes=true");
+    let dn = " allow.dn.changes=true";
+    let san = " allow.san.changes=true";
     for (old, new, expected) in [
         (SERVER.to_owned(), named("renewed.crt"), ""),
         (SERVER.to_owned(), named("ordinary-good.crt"), "from CN=node to CN=localhost"),
@@ -487,7 +494,8 @@ fn replacement_tls_stores_must_keep_the_dn_and_sans_and_be_compatible_with_the_o
             "extended key usage",
         ),
     ] {
-        let (before, after) = (load(&old).unwrap(), load(&new).unwrap());
+        let before = load(&old).unwrap();
+        let after = load(&new).unwrap();
         check(
             before.check_replacement(&after).and_then(|()| before.check_compatible(&after)),
             expected,

@@ -26,14 +26,16 @@ fn serve(scheme: &'static str, response: &'static str) -> (String, JoinHandle<Op
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("{scheme}://{}/path?secret", listener.local_addr().unwrap());
     let server = move || {
-        let (mut socket, mut buffer) = (listener.accept().unwrap().0, [0; 4096]);
+        let mut socket = listener.accept().unwrap().0;
+        let mut buffer = [0; 4096];
         if scheme == "http" {
             let size = socket.read(&mut buffer).ok()?;
             socket.write_all(response.as_bytes()).ok()?;
             return String::from_utf8(buffer[..size].to_vec()).ok();
         }
         let context = Context::load(&settings("ssl.keystore.location", "server.pem")).unwrap();
-        let (mut session, mut request) = (context.accept().unwrap(), Vec::new());
+        let mut session = context.accept().unwrap();
+        let mut request = Vec::new();
         session.handshake(&mut socket).ok()?;
         while !session.has_plaintext() {
             let size = socket.read(&mut buffer).ok().filter(|size| *size > 0)?;
@@ -118,10 +120,12 @@ fn port_of(url: &str) -> u16 {
 #[test]
 fn an_https_request_goes_through_a_tunnel_and_the_server_sees_no_proxy_password() {
     let (url, server) = serve("https", "HTTP/1.0 200 OK\r\n\r\nhello");
-    let (listener, port) = (TcpListener::bind("127.0.0.1:0").unwrap(), port_of(&url));
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = port_of(&url);
     let client = client_behind(listener.local_addr().unwrap().port());
     let proxy = std::thread::spawn(move || {
-        let (near, mut head) = (listener.accept().unwrap().0, [0; 4096]);
+        let near = listener.accept().unwrap().0;
+        let mut head = [0; 4096];
         let size = (&near).read(&mut head).unwrap();
         let far = TcpStream::connect(("127.0.0.1", port)).unwrap();
         (&near).write_all(b"HTTP/1.0 200 Connection established\r\nVia: a\r\n\r\n").unwrap();
@@ -132,7 +136,8 @@ fn an_https_request_goes_through_a_tunnel_and_the_server_sees_no_proxy_password(
         String::from_utf8_lossy(&head[..size]).into_owned()
     });
     assert_eq!(client.get(&url, &[]).unwrap().body, b"hello");
-    let (head, request) = (proxy.join().unwrap(), server.join().unwrap().unwrap());
+    let head = proxy.join().unwrap();
+    let request = server.join().unwrap().unwrap();
     assert!(head.starts_with(&format!("CONNECT 127.0.0.1:{port} HTTP/1.1\r\n")), "{head}");
     assert!(head.contains("Proxy-Authorization: Basic dTpzZWNyZXQ=\r\n") && head.contains("User-Agent: "));
     assert!(request.starts_with("GET /path?secret ") && !request.contains("proxy"), "{request}");

@@ -423,8 +423,8 @@ fn replicas_in_offline_log_dirs_leave_the_isr() {
         .committed();
     s.effects.clear();
     let state = s.controller.state().unwrap();
-    let (epoch, topic_id) =
-        (state.brokers.get(&BrokerId(1)).unwrap().epoch.0, state.topic_named("t").unwrap().id);
+    let epoch = state.brokers.get(&BrokerId(1)).unwrap().epoch.0;
+    let topic_id = state.topic_named("t").unwrap().id;
     let in_dir = |id, partitions: &[i32]| RequestDirectoryData {
         id,
         topics: vec![protocol::client::assign_replicas_to_dirs::RequestTopicData {
@@ -460,8 +460,8 @@ fn assign_replicas_to_dirs_restores_an_offline_leader() {
     s.create(&[topic("t", 1, 1)]).committed();
     s.effects.clear();
     let state = s.controller.state().unwrap();
-    let (epoch, topic_id) =
-        (state.brokers.get(&BrokerId(1)).unwrap().epoch.0, state.topic_named("t").unwrap().id);
+    let epoch = state.brokers.get(&BrokerId(1)).unwrap().epoch.0;
+    let topic_id = state.topic_named("t").unwrap().id;
     let in_dir = |dir| AssignReplicasToDirsRequest {
         broker_id: 1,
         broker_epoch: epoch,

@@ -27,7 +27,8 @@ impl Script {
     fn propose_isr(&mut self, new_isr: Vec<i32>) -> &mut Self {
         let topic = Arc::clone(self.controller.state().unwrap().topic_named("t").unwrap());
         let now = topic.partitions.values().next().unwrap();
-        let (leader_epoch, partition_epoch) = (now.leader_epoch.0, now.partition_epoch);
+        let leader_epoch = now.leader_epoch.0;
+        let partition_epoch = now.partition_epoch;
         let partitions =
             vec![RequestPartitionData { leader_epoch, partition_epoch, new_isr, ..Default::default() }];
         let request = AlterPartitionRequest {

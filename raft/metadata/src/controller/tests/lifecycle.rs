@@ -380,7 +380,9 @@ fn topics_are_deleted_by_name_and_by_id() {
         name: name.map(Into::into),
         topic_id,
     };
-    let (a, b, c) = (id(&s, "a"), id(&s, "b"), id(&s, "c"));
+    let a = id(&s, "a");
+    let b = id(&s, "b");
+    let c = id(&s, "c");
     s.denied = vec!["secret", "kafka-cluster"];
     let topics = vec![
         by(Some("a"), Uuid::ZERO),
@@ -504,7 +506,8 @@ fn a_heartbeat_rejected_for_backlog_renews_the_session() {
 #[test]
 fn broker_exit_ends_only_the_session_of_its_epoch() {
     let mut s = Script::with_brokers(2);
-    let (id, epoch) = (BrokerId(2), s.broker(2).epoch);
+    let id = BrokerId(2);
+    let epoch = s.broker(2).epoch;
     s.event(Event::BrokerGone { id, epoch: protocol::BrokerEpoch(epoch.0 - 1) });
     assert!(!s.broker(2).fenced);
     s.event(Event::BrokerGone { id, epoch });

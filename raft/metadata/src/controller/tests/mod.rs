@@ -132,7 +132,8 @@ impl Script {
     /// Activates the controller after one control record.
     fn elected(&mut self) -> &mut Self {
         self.end += 1;
-        let (state, in_transaction) = (self.log.image().clone(), self.log.in_transaction());
+        let state = self.log.image().clone();
+        let in_transaction = self.log.in_transaction();
         let end = Offset(self.end);
         self.event(Event::Elected { epoch: LeaderEpoch(1), end, state, in_transaction });
         self

@@ -34,7 +34,8 @@ fn changes<'a>(records: impl IntoIterator<Item = &'a Record>) -> Changes {
 /// Returns the partition changes that our controller makes for a broker, starting from `state`.
 fn ours(state: &Image, id: BrokerId, what: impl FnOnce(&mut Turn<'_>, &Broker) -> Vec<Record>) -> Changes {
     let mut s = Script::new();
-    let (state, end) = (state.clone(), Offset(100_000));
+    let state = state.clone();
+    let end = Offset(100_000);
     s.controller.handle(
         s.now,
         Event::Elected { epoch: LeaderEpoch(1), end, state, in_transaction: false },

@@ -91,7 +91,8 @@ fn run(seed: u64) {
             }
             2..=5 => {
                 if node.alive {
-                    let (fence, stop) = (rng.one_in(12), rng.one_in(12));
+                    let fence = rng.one_in(12);
+                    let stop = rng.one_in(12);
                     let dirs = if rng.one_in(30) { vec![Uuid([100 + id as u8; 16])] } else { Vec::new() };
                     s.heartbeat(id, |r| {
                         r.want_fence = fence;

@@ -88,7 +88,8 @@ impl ColdRange {
     /// Records from remote storage.
     #[must_use]
     pub fn in_memory(entry: usize, key: PartitionKey, batches: &Bytes) -> Self {
-        let (end, size) = (batches.len() as u64, PIECE_SIZE as usize);
+        let end = batches.len() as u64;
+        let size = PIECE_SIZE as usize;
         // One send of a megabyte would hold up the shard's other connections.
         let pieces =
             batches.chunks(size).map(|piece| (Token::NONE, Piece::Checked(batches.slice_ref(piece))));
@@ -208,7 +209,8 @@ impl ColdRange {
     pub fn open(&mut self) -> bool {
         let begin = self.sent;
         let Some((token, Piece::Read(bytes, _))) = self.pieces.front() else { return false };
-        let (token, bytes) = (*token, bytes.clone());
+        let token = *token;
+        let bytes = bytes.clone();
         let mut taken = self.take();
         // A corrupt length may point beyond the file. Every fetch would then send a partial, unchecked batch.
         if self.checker.position() == begin
@@ -220,7 +222,8 @@ impl ColdRange {
             Some(Ok(valid)) => valid,
             Some(Err(corrupt)) => {
                 self.is_truncated = true;
-                (self.requested, self.end) = (corrupt.position, corrupt.position);
+                self.requested = corrupt.position;
+                self.end = corrupt.position;
                 self.pieces.clear();
                 bytes.slice(..(corrupt.position - begin) as usize)
             }

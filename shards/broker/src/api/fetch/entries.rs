@@ -38,7 +38,9 @@ pub fn collect(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Openin
     }
     if session_use == Some(SessionUse::Last) {
         cx.fetch_sessions.remove(fetch.session);
-        (fetch.session, fetch.incremental, fetch.session_watches) = (0, false, false);
+        fetch.session = 0;
+        fetch.incremental = false;
+        fetch.session_watches = false;
     }
 }
 

@@ -41,7 +41,8 @@ impl FollowerSession {
 
     /// Resets the sweep interval to its minimum.
     pub fn sweep_soon(&mut self, now: Mono) {
-        (self.sweep_at, self.sweep_ms) = (self.sweep_at.min(now.after_ms(SWEEP_MS)).max(self.rests_until), 0);
+        self.sweep_at = self.sweep_at.min(now.after_ms(SWEEP_MS)).max(self.rests_until);
+        self.sweep_ms = 0;
     }
 }
 
@@ -52,7 +53,8 @@ pub fn on_pass_ended(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
         && let Some(session) = cx.fetch_sessions.get(fetch.session)
         && session.pending == Some(cx.request)
     {
-        let (mut awake, by_id) = (std::mem::take(&mut cx.scratch.awake_entries), session.by_id);
+        let mut awake = std::mem::take(&mut cx.scratch.awake_entries);
+        let by_id = session.by_id;
         let defers = fetch.awaits_only_results(cx.now.mono);
         session.take_awake(|slot, member| {
             // A superseded fetch that returns records changes the member's rank, but not its index.

@@ -154,14 +154,16 @@ mod tests {
 
     fn snapshot(index: usize) -> Arc<IdleSnapshot> {
         let partition = PartitionKey { topic: Uuid::ZERO, partition: PartitionIndex(index as i32) };
-        let (leader_epoch, end) = (LeaderEpoch(0), Offset(0));
+        let leader_epoch = LeaderEpoch(0);
+        let end = Offset(0);
         let state = EndState { leader_epoch, is_leader: true, log_start: end, lso: end, hw: end };
         Arc::new(IdleSnapshot::new(partition, state))
     }
 
     #[test]
     fn a_full_idle_cache_keeps_an_extra_partition_only_while_a_fetch_waits_on_it() {
-        let (mut cache, waiter) = (IdleCache::default(), Requester::of_session(CoreId(0), 1, 0));
+        let mut cache = IdleCache::default();
+        let waiter = Requester::of_session(CoreId(0), 1, 0);
         assert!((1..ENTRIES_COUNT_MAX + 10).all(|index| cache.insert(&snapshot(index), None)));
         let further = snapshot(0);
         cache.insert(&further, Some(waiter));
@@ -172,7 +174,9 @@ mod tests {
 
     #[test]
     fn a_late_notification_wakes_only_fetches_that_wait_on_the_stale_partition_snapshot() {
-        let (mut cache, older, newer) = (IdleCache::default(), snapshot(0), snapshot(0));
+        let mut cache = IdleCache::default();
+        let older = snapshot(0);
+        let newer = snapshot(0);
         let [first, second] = [1, 2].map(|id| Requester::of_session(CoreId(0), id, 0));
         cache.insert(&older, Some(first));
         older.mark_stale();

@@ -69,7 +69,8 @@ pub(super) fn begin(cx: &mut Cx<'_>, fetch: &mut FetchWait, may_skip: bool) {
                 if session.by_id { cx.node.topic(topic.id) } else { cx.node.topic_named(&topic.name) };
             let known = known
                 .filter(|it| cx.client.allows(cx.node, AclOperation::Read, ResourceType::Topic, &it.name));
-            let (slot, is_allowed) = (metrics_slot(known), known.is_some());
+            let slot = metrics_slot(known);
+            let is_allowed = known.is_some();
             cx.node.metrics.topics.of(slot).fetches += count;
             is_allowed
         });
@@ -125,7 +126,8 @@ pub(super) fn may_redirect(node: &Node, by: FetchedBy, key: PartitionKey) -> boo
 #[inline(never)]
 fn may_redirect_to(node: &Node, neighbour: BrokerId, key: PartitionKey) -> bool {
     let rack_of = |id| node.image.brokers.get(&id).and_then(|broker| broker.rack.as_deref());
-    let (own, rack) = (node.identity.id, rack_of(neighbour));
+    let own = node.identity.id;
+    let rack = rack_of(neighbour);
     rack != rack_of(own)
         && node
             .image

@@ -63,7 +63,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = &FetchRequestView::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::MALFORMED;
     };
-    let (id, epoch) = (request.session_id, request.session_epoch);
+    let id = request.session_id;
+    let epoch = request.session_epoch;
     if request.written_count >= 0 {
         // This pipelined fetch has closed the window, or found none.
         cx.trace.arrived = cx.trace.started;
@@ -158,7 +159,8 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     }
     let mut watch = request.max_wait_ms > 0 && fetch.min_bytes > 0;
     if !cx.waiting.admit(&mut fetch) && watch {
-        (fetch.deadline, watch) = (cx.now.mono, false);
+        fetch.deadline = cx.now.mono;
+        watch = false;
         cx.node.metrics.rejected.fetch_waits += 1;
         if !fetch.is_from_follower() {
             cx.waiting.has_throttled = true;
@@ -368,7 +370,8 @@ fn dispatch_all(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 /// Fetches one partition from the idle cache or its owner. The result may arrive later.
 #[inline(never)]
 fn fetch_partition(cx: &mut Cx<'_>, fetch: &mut FetchWait, index: u32, is_fresh: bool) {
-    let (entry, params) = (&fetch.entries[index as usize], fetch.params(index as usize, is_fresh));
+    let entry = &fetch.entries[index as usize];
+    let params = fetch.params(index as usize, is_fresh);
     let Some(key) = entry.key else { return };
     // The owner tracks the fetches of followers.
     if !fetch.is_from_follower()
@@ -460,7 +463,8 @@ fn read_cold(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 /// because the byte budget is divided again.
 fn refetch_corrupt(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     cx.waiting.cold.release(std::mem::take(&mut fetch.held));
-    (fetch.stage, fetch.reader) = (Stage::Waiting, None);
+    fetch.stage = Stage::Waiting;
+    fetch.reader = None;
     for index in 0..fetch.entries.len() {
         let entry = &mut fetch.entries[index];
         if entry.corruption != CorruptionState::Detected {

@@ -165,7 +165,8 @@ pub(super) fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, fetch: &mut
     }
     let Some(window) = &mut cx.client.window else { return };
     if request.written_count >= 0 {
-        (fetch.pipelining, fetch.has_arrival) = (Pipelining::On, window.on_pipelined_start());
+        fetch.pipelining = Pipelining::On;
+        fetch.has_arrival = window.on_pipelined_start();
     } else if window.on_ordinary_fetch(cx.now.mono) && is_offered {
         fetch.pipelining = Pipelining::Offered;
     }
@@ -185,7 +186,8 @@ pub(super) fn on_response(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> usize {
     let is_moving = cx.node.pending_moves.iter().any(|it| it.conn == cx.request.conn);
     // Otherwise every fetch reads all partitions, which should happen only once in a round trip.
     let skips_idle = fetch.watch_below > 0 && cx.node.stuck_shards.is_empty();
-    let (mut may_continue, mut size) = (session.is_some() && skips_idle && !is_moving, 0_u32);
+    let mut may_continue = session.is_some() && skips_idle && !is_moving;
+    let mut size = 0_u32;
     for entry in &mut fetch.entries {
         let Some(result) = &entry.result else { continue };
         if result.error == ErrorCode::None && result.alternative.is_none() {
@@ -196,7 +198,8 @@ pub(super) fn on_response(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> usize {
         }
         may_continue = false;
         if fetch.pipelining == Pipelining::On {
-            (entry.result, entry.granted) = (None, 0);
+            entry.result = None;
+            entry.granted = 0;
             session.iter_mut().for_each(|session| session.make_awake(entry.session_slot.index));
         }
     }

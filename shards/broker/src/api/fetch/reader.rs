@@ -44,7 +44,11 @@ impl ColdReader {
     pub fn new(ranges: impl Iterator<Item = ColdRange>, is_bulk: bool) -> Self {
         let mut reader = Self { is_bulk, ..Self::default() };
         for range in ranges.filter(|range| !range.is_empty()) {
-            *if range.is_in_file() { &mut reader.ahead } else { &mut reader.remote } += range.held();
+            if range.is_in_file() {
+                reader.ahead += range.held();
+            } else {
+                reader.remote += range.held();
+            }
             reader.reading += range.reading_count();
             reader.ranges.push_back(range);
         }
@@ -99,7 +103,11 @@ impl ColdReader {
     pub fn take(&mut self) -> Option<Result<Bytes, CorruptBatch>> {
         let range = self.ranges.front_mut()?;
         Some(range.take()?.inspect(|bytes| {
-            *if range.is_in_file() { &mut self.ahead } else { &mut self.remote } -= bytes.len() as u32;
+            if range.is_in_file() {
+                self.ahead -= bytes.len() as u32;
+            } else {
+                self.remote -= bytes.len() as u32;
+            }
             self.unsent += bytes.len() as u32;
         }))
     }

@@ -18,7 +18,8 @@ const RESPONSE_BYTES_MAX: u32 = 16 << 20;
 #[cold]
 pub(super) fn read(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> bool {
     let bytes_max = cx.waiting.cold.remote_share().min(RESPONSE_BYTES_MAX.into()) as u32;
-    let (mut left, mut has_started) = (bytes_max.saturating_sub(fetch.held), false);
+    let mut left = bytes_max.saturating_sub(fetch.held);
+    let mut has_started = false;
     for index in 0..fetch.entries.len() {
         let entry = &mut fetch.entries[index];
         let Some((key, result)) = entry.key.zip(entry.result.as_mut()) else { continue };
@@ -32,7 +33,9 @@ pub(super) fn read(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> bool {
             continue;
         }
         cx.waiting.cold.take(size);
-        (fetch.held, left, has_started) = (fetch.held + size, left - size, true);
+        fetch.held = fetch.held + size;
+        left = left - size;
+        has_started = true;
         let params = FetchParams { max_bytes: size as i32, watch_below: 0, ..fetch.params(index, false) };
         fetch.reopen(index as u32);
         if let Some(result) =

@@ -79,7 +79,9 @@ fn update_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     if fetch.session == 0 {
         return;
     }
-    let (id, incremental, core) = (fetch.session, fetch.incremental, cx.node.core);
+    let id = fetch.session;
+    let incremental = fetch.incremental;
+    let core = cx.node.core;
     let is_from_follower = fetch.is_from_follower();
     let Some((session, cache)) = cx.fetch_sessions.get_with_idle(id) else { return };
     let is_current = session.pending.take_if(|pending| *pending == cx.request).is_some();
@@ -139,11 +141,13 @@ fn put_body(
     (throttle_ms, window): (i32, i32),
     fetch: &mut FetchWait,
 ) -> Result<(), EncodeError> {
-    let (version, session) = (fetch.head.version, fetch.session);
+    let version = fetch.head.version;
+    let session = fetch.session;
     let mut writer = FetchResponseWriter::begin(out, version, throttle_ms, 0, session, count_topics(fetch))?;
     writer.set_window(window);
     let is_pipelined = fetch.pipelining == Pipelining::On;
-    let (metrics, mut leaders) = (&mut node.metrics, Leaders::new(&node.image));
+    let metrics = &mut node.metrics;
+    let mut leaders = Leaders::new(&node.image);
     let mut index = 0;
     while index < fetch.entries.len() {
         if fetch.entries[index].result.is_none() {
@@ -155,12 +159,14 @@ fn put_body(
         let end = index + fetch.entries[index..].iter().take_while(|entry| of_topic(entry)).count();
         let count = fetch.entries[index..end].iter().filter(|entry| entry.result.is_some()).count();
         writer.topic(out, fetch.name(topic), fetch.id(topic), count)?;
-        let (id, metrics_slot) = (fetch.id(topic), fetch.metrics_slot(topic));
+        let id = fetch.id(topic);
+        let metrics_slot = fetch.metrics_slot(topic);
         for entry in &mut fetch.entries[index..end] {
             let start = if is_pipelined { entry.position.offset } else { Offset::NONE };
             let end = if is_pipelined || window > 0 { entry.end() } else { None };
             if let Some(result) = &mut entry.result {
-                let (mut leader, before) = (LeaderIdAndEpoch::default(), ranges.size);
+                let mut leader = LeaderIdAndEpoch::default();
+                let before = ranges.size;
                 let is_reassigned = result.is_reassigned;
                 if result.error != ErrorCode::None {
                     metrics.fetch_failed(metrics_slot, result.error);

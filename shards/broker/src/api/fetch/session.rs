@@ -161,7 +161,8 @@ impl SessionCache {
     /// A fetch has ended without recording its results, so the next one reads all partitions.
     pub fn abandon(&mut self, id: i32, request: RequestRef) {
         if let Some(session) = self.get(id).filter(|session| session.pending == Some(request)) {
-            (session.pending, session.scope) = (None, None);
+            session.pending = None;
+            session.scope = None;
         }
     }
 
@@ -449,10 +450,8 @@ pub mod tests {
 
     #[test]
     fn borrowed_fetch_session_continues_on_its_home_shard() {
-        let (mut home, mut away) = (
-            SessionCache::new(10, Arc::default(), 0, 2, Rng::new(1)),
-            SessionCache::new(10, Arc::default(), 1, 2, Rng::new(2)),
-        );
+        let mut home = SessionCache::new(10, Arc::default(), 0, 2, Rng::new(1));
+        let mut away = SessionCache::new(10, Arc::default(), 1, 2, Rng::new(2));
         let (id, session) = home.create(true, 1, 0, Mono(0)).expect("the cache has capacity");
         session.update_partitions(topic("a"), [(0, WANTED)].into_iter());
         assert!(matches!(home.lend(id, 7, true, Mono(1)), Err(ErrorCode::InvalidFetchSessionEpoch)));

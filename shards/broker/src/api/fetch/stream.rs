@@ -78,7 +78,9 @@ fn send_ready(cx: &mut Cx<'_>, stream: &mut Stream) -> Result<(), CorruptBatch> 
         match stream.parts.front_mut() {
             None => break,
             Some((_, Source::File(FileRange { file, position, len, copy }))) => {
-                let (file, position, len) = (file.clone(), *position, *len);
+                let file = file.clone();
+                let position = *position;
+                let len = *len;
                 cx.effects.push(Effect::SendFile { conn, file, position, len, copy: copy.take() });
             }
             Some((_, Source::Cold)) => {
@@ -100,7 +102,9 @@ fn send_ready(cx: &mut Cx<'_>, stream: &mut Stream) -> Result<(), CorruptBatch> 
 
 /// Tells the owning shard which batches are checked, and where the next fetch starts.
 fn report_sent(cx: &mut Cx<'_>, range: &ColdRange) {
-    let (owner, key, segment) = (cx.node.identity.owner(range.key), range.key, range.segment);
+    let owner = cx.node.identity.owner(range.key);
+    let key = range.key;
+    let segment = range.segment;
     if range.is_truncated {
         cx.node.send(owner, Mesh::RangeCorrupt { key, segment });
     }

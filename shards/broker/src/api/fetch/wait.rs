@@ -356,7 +356,9 @@ impl FetchWait {
         let max_bytes =
             if committed || needs_end { max_bytes.min(self.max_bytes.max(0) as i32) } else { max_bytes };
         if let FetchedBy::Follower(replica) = &mut by {
-            (replica.log_start, replica.hw, replica.needs_end) = (log_start, hw, needs_end);
+            replica.log_start = log_start;
+            replica.hw = hw;
+            replica.needs_end = needs_end;
             replica.is_fresh = is_fresh && self.has_arrival && !is_ahead;
             if self.is_pipelining_follower {
                 replica.share_size = self.max_bytes as i32 / self.entries.len() as i32;
@@ -403,7 +405,8 @@ impl FetchWait {
         }
         // Adjacent partitions of a topic share its entry in the response.
         for index in 1..self.entries.len() {
-            let (previous, topic) = (self.entries[index - 1].topic, self.entries[index].topic);
+            let previous = self.entries[index - 1].topic;
+            let topic = self.entries[index].topic;
             if previous != topic
                 && self.id(previous) == self.id(topic)
                 && self.name(previous) == self.name(topic)

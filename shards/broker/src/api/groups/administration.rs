@@ -141,7 +141,8 @@ impl<G: Described> Collector for ModernDescribe<G> {
             let name = std::mem::take(group.fields().0);
             group = G::default();
             let (group_id, error_code, error_message, _) = group.fields();
-            (*group_id, *error_code) = (name, ErrorCode::TopicAuthorizationFailed.code());
+            *group_id = name;
+            *error_code = ErrorCode::TopicAuthorizationFailed.code();
             *error_message = Some("The group has topics that the client may not describe.".into());
         }
         let (group_id, error_code, _, operations) = group.fields();

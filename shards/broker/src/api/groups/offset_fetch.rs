@@ -33,7 +33,8 @@ fn repeats_too_much(groups: &[OffsetFetchRequestGroup<'_>]) -> bool {
     let whole = groups.iter().filter(|group| group.topics.is_none()).map(|group| &*group.group_id);
     let mut number_of = numbering();
     let topics = groups.iter().flat_map(|group| {
-        let (number, topics) = (number_of(&group.group_id), group.topics.iter().flatten());
+        let number = number_of(&group.group_id);
+        let topics = group.topics.iter().flatten();
         topics.map(move |topic| ((number, &*topic.name, topic.topic_id), &topic.partition_indexes[..]))
     });
     repeats_count(whole) > REPEATS_COUNT_MAX || repeated_partitions_count(topics) > PARTITIONS_REPEATED_MAX
@@ -64,7 +65,8 @@ struct Fetch {
 impl Collector for Fetch {
     fn check(&mut self, cx: &Cx<'_>, mut request: Request) -> Option<Part> {
         let Request::Fetch { group, .. } = &mut request else { return None };
-        let (version, mut rejected) = (cx.head.version, Vec::new());
+        let version = cx.head.version;
+        let mut rejected = Vec::new();
         let is_allowed = allows(cx, AclOperation::Describe, &group.group_id);
         if let Some(topics) = group.topics.as_mut().filter(|_| is_allowed) {
             topics.retain_mut(|topic| {

@@ -74,7 +74,8 @@ pub fn alter_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::MALFORMED;
     };
     if let Err(error) = check_group(cx, AclOperation::Read, &request.group_id) {
-        let (error_code, error_message) = (error.code(), share_offsets_message(error.code()));
+        let error_code = error.code();
+        let error_message = share_offsets_message(error.code());
         return cx.respond(AlterShareGroupOffsetsResponse {
             error_code,
             error_message,
@@ -109,7 +110,8 @@ pub fn delete_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::MALFORMED;
     };
     if let Err(error) = check_group(cx, AclOperation::Delete, &request.group_id) {
-        let (error_code, error_message) = (error.code(), share_offsets_message(error.code()));
+        let error_code = error.code();
+        let error_message = share_offsets_message(error.code());
         return cx.respond(DeleteShareGroupOffsetsResponse {
             error_code,
             error_message,

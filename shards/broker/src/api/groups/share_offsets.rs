@@ -97,7 +97,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     {
         return Outcome::EXCESSIVE;
     }
-    let (mut groups, mut whole_groups) = (Vec::new(), Vec::new());
+    let mut groups = Vec::new();
+    let mut whole_groups = Vec::new();
     for wanted in request.into_owned().groups {
         let is_whole = wanted.topics.is_none();
         let group = check(cx, wanted);
@@ -205,7 +206,8 @@ impl Lookup {
             for (t, topic) in group.topics.iter_mut().enumerate() {
                 let count = cx.node.topic(topic.topic_id).map_or(0, |topic| topic.partitions);
                 for (p, row) in topic.partitions.iter_mut().enumerate() {
-                    (row.start_offset, row.lag) = (UNKNOWN, UNKNOWN);
+                    row.start_offset = UNKNOWN;
+                    row.lag = UNKNOWN;
                     if (0..count).contains(&row.partition_index) {
                         let partition = PartitionIndex(row.partition_index);
                         let key = PartitionKey { topic: topic.topic_id, partition };
@@ -214,7 +216,8 @@ impl Lookup {
                 }
             }
         }
-        (self.step, self.next) = (Step::ReadStates, 0);
+        self.step = Step::ReadStates;
+        self.next = 0;
     }
 
     fn read_state(&mut self, cx: &mut Cx<'_>, index: usize) {
@@ -234,10 +237,12 @@ impl Lookup {
         let (g, t, p) = self.rows[index].at;
         let row = &mut self.groups[g].topics[t].partitions[p];
         if error != ErrorCode::None {
-            (row.error_code, row.error_message) = (error.code(), message);
+            row.error_code = error.code();
+            row.error_message = message;
             return;
         }
-        (row.start_offset, row.leader_epoch) = (state.start_offset, state.leader_epoch);
+        row.start_offset = state.start_offset;
+        row.leader_epoch = state.leader_epoch;
         if self.head.version >= 1 && state.start_offset >= 0 && state.delivery_complete_count >= 0 {
             let finished = state.start_offset.saturating_add(i64::from(state.delivery_complete_count));
             self.rows[index].finished = Some(finished);
@@ -248,7 +253,9 @@ impl Lookup {
         let wanted = self.rows.iter().filter(|row| row.finished.is_some());
         // Each entry starts as an error, which is returned if the partition's leader does not respond.
         let ends: BTreeMap<_, _> = wanted.map(|row| (row.key, Err(ErrorCode::LeaderNotAvailable))).collect();
-        (self.ends, self.step, self.next) = (ends.into_iter().collect(), Step::ReadEnds, 0);
+        self.ends = ends.into_iter().collect();
+        self.step = Step::ReadEnds;
+        self.next = 0;
     }
 
     fn read_end(&mut self, cx: &mut Cx<'_>, index: usize) {
@@ -278,7 +285,8 @@ fn check(cx: &Cx<'_>, WantedGroup { group_id, topics }: WantedGroup<'static>) ->
     if let Some(error) = checked.err().or(group_id.is_empty().then_some(ErrorCode::InvalidGroupId)) {
         return Group { group_id, error_code: error.code(), ..Group::default() };
     }
-    let (mut allowed, mut denied) = (Vec::new(), Vec::new());
+    let mut allowed = Vec::new();
+    let mut denied = Vec::new();
     for topic in topics.into_iter().flatten() {
         let is_allowed = allows_topic(cx, AclOperation::Describe, &topic.topic_name);
         let known = cx.node.topic_named(&topic.topic_name).filter(|_| is_allowed);

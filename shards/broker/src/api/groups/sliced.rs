@@ -76,7 +76,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut, decode: Decode, collector: Box<dyn
         next_slice_count: slices.request_groups_count.min(FIRST_SLICE_COUNT),
         entries_count: 0,
     });
-    let (request, version) = (cx.request, cx.head.version);
+    let request = cx.request;
+    let version = cx.head.version;
     if body.len() <= slices.response_entries_count * ENTRY_SIZE {
         return on_decoded(cx, sliced, decode(&body, version));
     }
@@ -88,7 +89,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut, decode: Decode, collector: Box<dyn
 
 pub fn on_decoded(cx: &mut Cx<'_>, mut sliced: Box<Sliced>, decoded: Option<DecodedGroups>) -> Outcome {
     let Some(DecodedGroups { requests, includes_operations }) = decoded else { return Outcome::MALFORMED };
-    (sliced.remaining, sliced.includes_operations) = (requests.into_iter(), includes_operations);
+    sliced.remaining = requests.into_iter();
+    sliced.includes_operations = includes_operations;
     send_slice(cx, sliced)
 }
 
@@ -114,7 +116,8 @@ pub fn on_slice_complete(cx: &mut Cx<'_>, mut sliced: Box<Sliced>) -> Outcome {
     if sliced.remaining.len() == 0 {
         return sliced.collector.finish(cx, sliced.entries_count);
     }
-    let (slices, last) = (cx.node.identity.slices, sliced.next_slice_count);
+    let slices = cx.node.identity.slices;
+    let last = sliced.next_slice_count;
     let fitting = last * slices.response_entries_count / count.max(1);
     sliced.next_slice_count = fitting.min(2 * last).clamp(1, slices.request_groups_count);
     sliced.resume_at = Some(cx.now.mono.after_ms(1));

@@ -29,7 +29,9 @@ impl Requests {
         let is_stuck =
             |key| node.identity.shared.owners.assigned(key).is_some_and(|owner| node.is_stuck(owner));
         // Only share requests need it, and it walks every partition of the cluster.
-        let (mut handover, mut failed, mut cut) = (None, Vec::new(), Vec::new());
+        let mut handover = None;
+        let mut failed = Vec::new();
+        let mut cut = Vec::new();
         let mut borrowing = Vec::new();
         for (request, wait) in self.shared.waiting.all() {
             match wait {

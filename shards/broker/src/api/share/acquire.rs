@@ -64,7 +64,8 @@ enum Stage {
 
 impl Acquisition {
     pub fn new(demand: Demand, deadline: Mono) -> Self {
-        let (shards, stage) = (Vec::new(), Stage::Visiting(0));
+        let shards = Vec::new();
+        let stage = Stage::Visiting(0);
         Self {
             demand,
             generation: 0,
@@ -89,7 +90,8 @@ impl Acquisition {
     ) -> bool {
         let identity = &cx.node.identity;
         let Some(first) = keys.first().map(|key| identity.owner(*key)) else { return false };
-        (self.demand.holder, self.generation) = (session.holder, session.generation);
+        self.demand.holder = session.holder;
+        self.generation = session.generation;
         self.demand.bytes_min = self.demand.bytes_min.div_ceil(keys.len() as u32);
         let mut by_owner = vec![Vec::new(); usize::from(identity.shards)];
         keys.iter().for_each(|key| by_owner[usize::from(identity.owner(*key).0)].push(*key));
@@ -115,11 +117,13 @@ impl Acquisition {
         rows: &mut Vec<Row>,
     ) -> bool {
         let Some(index) = row.checked_sub(self.first_row) else { return false };
-        let (now, index) = (cx.now.mono, index as usize);
+        let now = cx.now.mono;
+        let index = index as usize;
         if matches!(response, ShareResponse::WaitRejected) {
             self.session = None;
         }
-        let (is_ready, mut has_room) = (!matches!(response, ShareResponse::Fetched(_)), true);
+        let is_ready = !matches!(response, ShareResponse::Fetched(_));
+        let mut has_room = true;
         let mut failed = Set::default();
         if let ShareResponse::Fetched(results) = response {
             for (key, result) in results {
@@ -221,14 +225,16 @@ impl Acquisition {
             Stage::Probing => (&self.shards[..], true),
         };
         let deadline = if is_probe || self.shards.len() == 1 { self.deadline } else { Mono(0) };
-        let (id, mut idle) = ((cx.node.core, cx.request), Vec::new());
+        let id = (cx.node.core, cx.request);
+        let mut idle = Vec::new();
         for (row, Owner { shard, keys, has_failure }) in (self.first_row..).zip(shards) {
             if is_probe && self.is_idle(cx.now.mono, *shard) {
                 idle.push(*shard);
                 continue;
             }
             self.in_flight.push(*shard);
-            let (group, partitions) = (Arc::clone(group), Arc::clone(keys));
+            let group = Arc::clone(group);
+            let partitions = Arc::clone(keys);
             let request = FetchRequest {
                 id,
                 group,

@@ -191,7 +191,8 @@ impl ShareWait {
                 self.pending_count -= 1;
             }
             ShareResponse::Fetched(_) | ShareResponse::Ready | ShareResponse::WaitRejected => {
-                let (group, rows) = (&self.group, &mut self.rows);
+                let group = &self.group;
+                let rows = &mut self.rows;
                 self.acquisition.take_if(|it| it.on_response(cx, group, row, response, rows));
             }
         }
@@ -199,7 +200,8 @@ impl ShareWait {
             return cx.wait(Wait::Share(self));
         }
         if self.is_final {
-            let (group, member) = (Arc::clone(&self.group), Arc::clone(&self.member));
+            let group = Arc::clone(&self.group);
+            let member = Arc::clone(&self.member);
             send(cx.node, SESSIONS_SHARD, ShareMessage::CloseSession { group, member });
         }
         response::respond(cx, self.rows, self.lock_duration_ms)
@@ -240,7 +242,8 @@ impl ShareWait {
             return cx.wait(Wait::Share(self));
         }
         let connection = *cx.client.share_tag.get_or_insert_with(|| ConnectionTag(cx.node.rng.next_u64()));
-        let (group, member) = (Arc::clone(&self.group), Arc::clone(&self.member));
+        let group = Arc::clone(&self.group);
+        let member = Arc::clone(&self.member);
         let request = SessionRequest { group, member, epoch, connection, update };
         send(cx.node, SESSIONS_SHARD, ShareMessage::Session(requester, request));
         cx.wait(Wait::Share(self))
@@ -260,7 +263,9 @@ impl ShareWait {
             match topics.check(cx, row.key).and(acknowledgements) {
                 Ok(acknowledgements) if !acknowledgements.is_empty() => {
                     let requester = Requester::row_of(cx.node.core, cx.request, index as u32);
-                    let (group, holder, key) = (Arc::clone(&self.group), session.holder, row.key);
+                    let group = Arc::clone(&self.group);
+                    let holder = session.holder;
+                    let key = row.key;
                     let message =
                         ShareMessage::Acknowledge { requester, group, holder, key, acknowledgements };
                     let owner = cx.node.identity.owner(key);
@@ -321,7 +326,8 @@ fn parse<'a>(
     is_renewal: bool,
 ) -> Result<Vec<Acknowledgement>, ErrorCode> {
     use AcknowledgeType::{Accept, Gap, Reject, Release, Renew};
-    let (mut parsed, mut previous_last) = (Vec::<Acknowledgement>::new(), -1);
+    let mut parsed = Vec::<Acknowledgement>::new();
+    let mut previous_last = -1;
     for (first, last, types) in batches {
         if first > last || first < previous_last || last == i64::MAX {
             return Err(ErrorCode::InvalidRequest);
@@ -333,7 +339,8 @@ fn parse<'a>(
         for (code, offset) in types.iter().zip(first..=last) {
             let kind = [Gap, Accept, Release, Reject, Renew].into_iter().find(|kind| *kind as i8 == *code);
             let kind = kind.filter(|kind| *kind != Renew || is_renewal).ok_or(ErrorCode::InvalidRequest)?;
-            let (first, end) = (Offset(offset), Offset(if types.len() == 1 { last } else { offset } + 1));
+            let first = Offset(offset);
+            let end = Offset(if types.len() == 1 { last } else { offset } + 1);
             match parsed.last_mut() {
                 Some(previous) if (previous.end, previous.kind) == (first, kind) => previous.end = end,
                 _ => parsed.push(Acknowledgement { first, end, kind }),

@@ -104,8 +104,8 @@ fn count(cx: &mut Cx<'_>, rows: &[Row]) {
 fn acknowledged(cx: &mut Cx<'_>, rows: &[Row], acquisition_lock_timeout_ms: i32) -> Outcome {
     let mut leaders = Leaders::new(&cx.node.image);
     let mut partition = |row: &Row| {
-        let ((error, message), (leader_id, leader_epoch)) =
-            (row.acknowledge_error(), row.leader(&mut leaders));
+        let (error, message) = row.acknowledge_error();
+        let (leader_id, leader_epoch) = row.leader(&mut leaders);
         PartitionData {
             partition_index: row.key.partition.0,
             error_code: error.code(),
@@ -120,7 +120,8 @@ fn acknowledged(cx: &mut Cx<'_>, rows: &[Row], acquisition_lock_timeout_ms: i32)
     let responses = by_topic(rows).map(topic).collect();
     let node_endpoints =
         leaders.endpoints(&cx.node.listener(cx.client.listener).name, |node_id, host, port, rack| {
-            let (host, rack) = (host.to_owned().into(), rack.map(|rack| rack.to_owned().into()));
+            let host = host.to_owned().into();
+            let rack = rack.map(|rack| rack.to_owned().into());
             share_acknowledge::NodeEndpoint { node_id, host, port, rack }
         });
     cx.respond(ShareAcknowledgeResponse {
@@ -133,7 +134,8 @@ fn acknowledged(cx: &mut Cx<'_>, rows: &[Row], acquisition_lock_timeout_ms: i32)
 
 /// Writes the body of a ShareFetch response without its records, and notes where they belong.
 fn put_fetched(cx: &mut Cx<'_>, rows: &[Row], lock_duration_ms: i32) -> Result<(), EncodeError> {
-    let (out, version) = (&mut cx.effects.bytes, cx.head.version);
+    let out = &mut cx.effects.bytes;
+    let version = cx.head.version;
     let mut leaders = Leaders::new(&cx.node.image);
     let counts = cx.node.metrics.api(ApiKey::ShareFetch);
     counts.record_error_code(ErrorCode::None.code());
@@ -145,8 +147,8 @@ fn put_fetched(cx: &mut Cx<'_>, rows: &[Row], lock_duration_ms: i32) -> Result<(
     for rows in by_topic(rows) {
         put_uuid(out, rows[0].key.topic);
         put_array(out, rows, true, |out, row| {
-            let ((error, message), (leader_id, leader_epoch)) =
-                (row.acknowledge_error(), row.leader(&mut leaders));
+            let (error, message) = row.acknowledge_error();
+            let (leader_id, leader_epoch) = row.leader(&mut leaders);
             counts.record_error_code(row.fetch_error().code());
             put_i32(out, row.key.partition.0);
             put_i16(out, row.fetch_error().code());
@@ -166,7 +168,9 @@ fn put_fetched(cx: &mut Cx<'_>, rows: &[Row], lock_duration_ms: i32) -> Result<(
                     cx.scratch.pieces.push((out.len(), range));
                 }
                 Some(Records { source: BatchSource::Tail(file, copy), position, len, .. }) => {
-                    let (file, position, copy) = (file.clone(), u64::from(*position), Some(copy.clone()));
+                    let file = file.clone();
+                    let position = u64::from(*position);
+                    let copy = Some(copy.clone());
                     cx.scratch.pieces.push((out.len(), FileRange { file, position, len: *len, copy }));
                 }
                 Some(Records { source: BatchSource::Memory(bytes), position, len, .. }) => {
@@ -175,7 +179,8 @@ fn put_fetched(cx: &mut Cx<'_>, rows: &[Row], lock_duration_ms: i32) -> Result<(
                 None => {}
             }
             put_array(out, row.records().map_or(&[][..], |records| &records.deliveries), true, |out, it| {
-                let (first_offset, last_offset) = (it.first.0, it.end.0 - 1);
+                let first_offset = it.first.0;
+                let last_offset = it.end.0 - 1;
                 AcquiredRecords { first_offset, last_offset, delivery_count: it.count }.encode(out, version)
             })?;
             put_no_tags(out);

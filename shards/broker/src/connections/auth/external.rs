@@ -38,7 +38,8 @@ impl External {
         token: Vec<u8>,
         effects: &mut Effects,
     ) {
-        let (exchange, is_wanted) = (self.exchange.take(), Arc::downgrade(&self.is_wanted));
+        let exchange = self.exchange.take();
+        let is_wanted = Arc::downgrade(&self.is_wanted);
         let mechanisms = node.identity.config.mechanisms.clone();
         let step = move || {
             let rejection = |cause| Rejection::new(spec.mechanism, cause);

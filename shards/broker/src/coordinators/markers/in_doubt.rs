@@ -71,7 +71,8 @@ impl Coordinators {
 
     /// Starts a round for new leader partitions that have in-doubt transactions.
     pub fn resolve(&mut self, turn: &mut Turn<'_>, partitions: Vec<PartitionKey>) {
-        let (mut doubts, mut open) = (Vec::new(), Vec::new());
+        let mut doubts = Vec::new();
+        let mut open = Vec::new();
         for key in partitions {
             for (transaction, marker) in turn.partitions.transactions_in_doubt(key) {
                 let topic = Arc::clone(&transaction.topic);
@@ -121,7 +122,8 @@ impl Coordinators {
                 }
             }
         }
-        let (now, mut left) = (turn.now.mono, SLICE_COUNT);
+        let now = turn.now.mono;
+        let mut left = SLICE_COUNT;
         let is_due = |_: &Token, (_, retry): &mut (Doubt, Option<Mono>)| {
             let is_due = left > 0 && retry.is_some_and(|at| at <= now);
             left -= usize::from(is_due);

@@ -217,8 +217,10 @@ impl Persister {
     fn next_batch(&mut self, route: Route) -> Vec<u32> {
         let queue = self.queues.get_mut(&route).expect("a route that is ready has a queue");
         let group = &self.pending[&queue[0]].request.key.group;
-        let (mut numbers, mut later, mut seen, mut batches_count) =
-            (Vec::new(), Vec::new(), Set::default(), 0);
+        let mut numbers = Vec::new();
+        let mut later = Vec::new();
+        let mut seen = Set::default();
+        let mut batches_count = 0;
         for number in queue.drain(..queue.len().min(BATCH_COUNT_MAX)) {
             let Request { key, operation } = &self.pending[&number].request;
             if key.group != *group

@@ -37,8 +37,10 @@ pub(super) struct CheckpointState {
 
 impl Deleted {
     pub fn of(log: &Log) -> Self {
-        let (log_start, recovery_point) = (log.log_start(), log.recovery_point());
-        let (has_gaps, cleaned) = (log.config().has_gaps, log.cleaned());
+        let log_start = log.log_start();
+        let recovery_point = log.recovery_point();
+        let has_gaps = log.config().has_gaps;
+        let cleaned = log.cleaned();
         Self { path: None, known: Some(CheckpointState { log_start, recovery_point, has_gaps, cleaned }) }
     }
 }

@@ -97,8 +97,8 @@ impl Partitions {
         if !self.is_being_created(key) || (epoch.is_none() && needs_leader(request)) {
             return None;
         }
-        let (early, is_client) =
-            (&mut self.unopened(key).early, matches!(requester.kind, RequesterKind::Client { .. }));
+        let early = &mut self.unopened(key).early;
+        let is_client = matches!(requester.kind, RequesterKind::Client { .. });
         let timeout_ms = match request {
             PartitionRequest::Produce { timeout_ms, info, .. } => {
                 let is_earlier = |it: &EarlyRequest| matches!(&it.request, PartitionRequest::Produce { info: earlier, .. } if earlier.producer_id == info.producer_id);

@@ -132,7 +132,8 @@ impl Partitions {
         let log = self.entries.get_mut(&key).and_then(Entry::unopened);
         let Some(log) = log.filter(|log| log.availability.is_emptied) else { return false };
         let Some(image) = node.image.partition(key.topic, key.partition) else { return false };
-        let (own, queries) = (self.identity.id, &mut self.lifecycle.size_queries);
+        let own = self.identity.id;
+        let queries = &mut self.lifecycle.size_queries;
         let is_lost = image.directory_of(own) == Some(directory::LOST);
         if image.has_leader() && image.leader != own {
             log.availability.is_emptied = image.isr.contains(&own) || image.elr.contains(&own);
@@ -189,7 +190,8 @@ fn is_last_resort(
     if !is_lost(&own) || !image.replicas.iter().all(|id| is_lost(id) || is_online(node, image, *id)) {
         return false;
     }
-    let (count, partition_epoch) = (queries.len(), image.partition_epoch);
+    let count = queries.len();
+    let partition_epoch = image.partition_epoch;
     if log.empty_replicas.0 != partition_epoch {
         log.empty_replicas = (partition_epoch, Vec::new());
     }

@@ -277,7 +277,8 @@ impl Partitions {
         if !is_same && matches!(role, Role::Leader(_)) && !partition.in_doubt.is_empty() {
             self.in_doubt.push(key);
         }
-        let (own, leads) = (self.identity.id, matches!(role, Role::Leader(_)));
+        let own = self.identity.id;
+        let leads = matches!(role, Role::Leader(_));
         if !leads && !partition.maybe_complete_without_leader(role, &image, own) {
             let is_offline = role == Role::Offline;
             let error =
@@ -324,7 +325,8 @@ impl Partitions {
             ReplicaState::Open(_) => {
                 let partition = self.end_role(key);
                 partition.log.mark_deleted();
-                let (path, deleted) = (partition.log.dir().to_path_buf(), Deleted::of(&partition.log));
+                let path = partition.log.dir().to_path_buf();
+                let deleted = Deleted::of(&partition.log);
                 self.lifecycle.deleted.insert(key, deleted);
                 path
             }
@@ -375,7 +377,8 @@ impl Partitions {
         }
         match entry.state() {
             ReplicaState::Leaving(path, _) => {
-                let (path, topic) = (path.clone(), Arc::clone(&entry.topic));
+                let path = path.clone();
+                let topic = Arc::clone(&entry.topic);
                 match self.dir_of(&path) {
                     Some(dir_index) => self.forget(node, key, dir_index, &topic),
                     None => self.lifecycle.leaving.push(key),

@@ -47,7 +47,8 @@ impl Partitions {
                 continue;
             };
             let evidence = self.evidence(node, key, &topic);
-            let (origin, was_emptied) = (evidence.origin(), evidence.was_emptied());
+            let origin = evidence.origin();
+            let was_emptied = evidence.was_emptied();
             if let Origin::New | Origin::Existing(_, Directory::Clean | Directory::Named) = origin {
                 self.unopened(key).availability.is_emptied |= was_emptied;
                 if self.maybe_withhold(now, node, key, &topic, effects) {
@@ -223,9 +224,12 @@ impl Partitions {
     ) {
         let field = ("partition", DirName::current(&topic.name, key.partition));
         let unopened = self.unopened(key);
-        let (was_found, has_future) = (unopened.found.is_some(), unopened.has_future);
-        let (is_emptied, early) = (unopened.availability.is_emptied, std::mem::take(&mut unopened.early));
-        let (is_new, is_resolved) = (report.is_none(), resolved.is_some());
+        let was_found = unopened.found.is_some();
+        let has_future = unopened.has_future;
+        let is_emptied = unopened.availability.is_emptied;
+        let early = std::mem::take(&mut unopened.early);
+        let is_new = report.is_none();
+        let is_resolved = resolved.is_some();
         let log_dir = &self.identity.dirs[usize::from(dir_index)];
         let is_whole = !is_resolved
             && (log_dir.recovery_point(&topic.name, key.partition).is_some() || loaded.end > Offset::ZERO)
@@ -247,11 +251,13 @@ impl Partitions {
         let hw = log_dir.high_watermark(&topic.name, key.partition).filter(|_| was_found);
         // As in Kafka, the high watermark is not below the first remaining segment.
         log.restore_high_watermark(hw.max(log.removed_end()).unwrap_or_default());
-        let (name, config) = (Arc::clone(&topic.name), Arc::clone(&topic.config));
+        let name = Arc::clone(&topic.name);
+        let config = Arc::clone(&topic.config);
         let mut partition = Box::new(Partition::new(key, name, dir_index, log, config));
         partition.subscribers = self.subscribers.get(&key).cloned().unwrap_or_default();
         partition.mark_in_doubt();
-        (partition.metrics_slot, partition.availability.is_emptied) = (topic.metrics_slot, is_emptied);
+        partition.metrics_slot = topic.metrics_slot;
+        partition.availability.is_emptied = is_emptied;
         if is_resolved || is_start_repaired || (is_new && was_found) {
             // The checkpoints describe the previous directory of this name, or are corrupt.
             let mut entries = CheckpointEntries::of(dir_index);

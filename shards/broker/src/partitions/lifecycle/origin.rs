@@ -84,7 +84,8 @@ impl Evidence<'_> {
             return false;
         }
         let had_records = |dir: &LogDir| {
-            let (name, index) = (&topic.name, key.partition);
+            let name = &topic.name;
+            let index = key.partition;
             dir.high_watermark(name, index).max(dir.recovery_point(name, index)) > Some(Offset::ZERO)
         };
         match named_dir(node, key) {
@@ -133,7 +134,8 @@ impl Evidence<'_> {
     }
 
     fn rules(&self, now: Timestamp, dir: &LogDir, has_checkpoints: bool) -> OpenRules {
-        let (name, index) = (&self.topic.name, self.key.partition);
+        let name = &self.topic.name;
+        let index = self.key.partition;
         let mut rules = OpenRules {
             config: log_config(self.topic, self.node),
             now,
@@ -173,7 +175,8 @@ impl Evidence<'_> {
     }
 
     fn may_be_lost(&self) -> bool {
-        let (dirs, named) = (&self.node.identity.dirs, named_dir(self.node, self.key));
+        let dirs = &self.node.identity.dirs;
+        let named = named_dir(self.node, self.key);
         match self.own() {
             Some(own) => dirs[usize::from(own.dir)].is_lost(),
             None => {

@@ -84,7 +84,8 @@ impl Partitions {
         for key in std::mem::take(&mut self.lifecycle.leaving) {
             let Some(entry) = self.entries.get(&key).filter(|entry| entry.in_flight == 0) else { continue };
             let ReplicaState::Leaving(path, _) = entry.state() else { continue };
-            let (path, topic) = (path.clone(), Arc::clone(&entry.topic));
+            let path = path.clone();
+            let topic = Arc::clone(&entry.topic);
             let to =
                 path.with_file_name(DirName::marked(&topic, key.partition, self.random(), DirKind::Delete));
             let dir = Some(self.dir_of(&path).unwrap_or_default());

@@ -39,7 +39,8 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         self.transition(node, key, Transition::Retry, effects);
-        let (is_unavailable, entry) = (self.is_unavailable(key), &self.entries[&key]);
+        let is_unavailable = self.is_unavailable(key);
+        let entry = &self.entries[&key];
         let cause = match occupant {
             Occupant::Topic(id) => node.topic(id).filter(|other| other.name != entry.topic).map(|other| {
                 format!("topic {} has its directory; the file system may ignore case", other.name)
@@ -86,7 +87,8 @@ impl Partitions {
         let partition = self.entries.get_mut(&key).and_then(Entry::open);
         let Some(partition) = partition.filter(|it| it.role != Role::Offline) else { return };
         partition.become_role(Role::Offline, &mut self.responses, &mut self.fired);
-        let (dir, cause) = (partition.dir, format!("its files cannot be opened: {failure}"));
+        let dir = partition.dir;
+        let cause = format!("its files cannot be opened: {failure}");
         self.replication.dirty.push(key);
         self.fail_unverified(key, ErrorCode::KafkaStorageError);
         let message = "cannot use log; the replica is offline until restart";
@@ -112,14 +114,16 @@ impl Partitions {
     ) -> bool {
         let Some(image) = node.image.partition(key.topic, key.partition) else { return false };
         let was_found = self.unopened(key).found.is_some();
-        let (own, log_dir) = (self.identity.id, &self.identity.dirs[usize::from(dir)]);
+        let own = self.identity.id;
+        let log_dir = &self.identity.dirs[usize::from(dir)];
         let mut electable = image.isr.iter().chain(&image.elr);
         let may_lead = |id: &BrokerId| *id != own && image.directory_of(*id) != Some(directory::LOST);
         if !log_dir.clean || !was_found || !electable.clone().any(may_lead) {
             return false;
         }
         // Neither file has a checksum, so both must agree.
-        let (topic, index) = (&self.entries[&key].topic, key.partition);
+        let topic = &self.entries[&key].topic;
+        let index = key.partition;
         let expected = log_dir.recovery_point(topic, index).min(log_dir.high_watermark(topic, index));
         let Some(expected) = expected.filter(|expected| end < *expected) else { return false };
         if !electable.any(|id| *id == own)

@@ -118,7 +118,8 @@ impl Cleaner {
         if !serves || !is_cleanable(partition) {
             return false;
         }
-        let (key, rules) = (partition.key, rules(&partition.config));
+        let key = partition.key;
+        let rules = rules(&partition.config);
         let (dirty_bytes, Dirtiness { ratio, .. }) = partition.log.dirt(now.wall, &rules);
         if let Some(bytes) = &mut partition.cleaner.uncleanable_bytes {
             *bytes = dirty_bytes;
@@ -327,8 +328,10 @@ impl Cleaner {
     ) {
         partition.log.set_cleaned(end);
         partition.cleaner.clean_failures = 0;
-        let (totals, running) = (cleaning.totals(), &self.running[&partition.key]);
-        (self.report.last_before, self.report.last_after) = (totals.before, totals.after);
+        let totals = cleaning.totals();
+        let running = &self.running[&partition.key];
+        self.report.last_before = totals.before;
+        self.report.last_after = totals.after;
         self.report.last_key_percent = 100 * totals.key_bytes / running.key_bytes_max.max(1);
         self.report.last_ms = now.mono.since(running.began).as_millis() as u64;
         let fields = vec![

@@ -75,7 +75,8 @@ impl Partitions {
     ) {
         let Some((key, _)) = self.end(token) else { return };
         if let Some(partition) = self.get(key) {
-            let (dir, found) = (partition.dir, result.as_ref().ok());
+            let dir = partition.dir;
+            let found = result.as_ref().ok();
             let is_changed = |found: &Findings| {
                 found.is_dir_new || found.segments.iter().any(|(_, finding)| *finding != Finding::Unlinked)
             };

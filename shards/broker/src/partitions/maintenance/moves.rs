@@ -324,9 +324,11 @@ impl Moves {
     pub(super) fn end_job(&mut self, key: PartitionKey, replica: Option<(u16, Box<FutureReplica>)>) {
         let Some(one) = self.moves.get_mut(&key) else { return };
         if let Some((_, replica)) = &replica {
-            (one.size_bytes, one.end) = (replica.size_bytes(), replica.end());
+            one.size_bytes = replica.size_bytes();
+            one.end = replica.end();
         }
-        (one.replica, one.stage) = (replica, Stage::Copying);
+        one.replica = replica;
+        one.stage = Stage::Copying;
     }
 
     pub(super) fn on_created(&mut self, now: Mono, node: &mut Node, key: PartitionKey) {
@@ -353,7 +355,8 @@ impl Moves {
     ) -> (u64, bool) {
         let Some(one) = self.moves.get_mut(&key) else { return (0, false) };
         let Some((dir, replica)) = &mut one.replica else { return (0, false) };
-        let (copied, is_near) = (replica.take_moved(), replica.is_near(parts));
+        let copied = replica.take_moved();
+        let is_near = replica.is_near(parts);
         let must_hold = is_near && *dir == one.to && !is_busy;
         let log_bytes: u64 = parts.iter().map(|part| u64::from(part.size)).sum();
         let grown = one.log_bytes.replace(log_bytes).map_or(0, |before| log_bytes.saturating_sub(before));
@@ -377,7 +380,8 @@ impl Moves {
     /// All is copied, and `to` is being reported.
     pub(super) fn on_settled(&mut self, now: Mono, node: &mut Node, key: PartitionKey, to: u16) {
         if let Some(one) = self.moves.get_mut(&key) {
-            (one.stage, one.reported) = (Stage::Settled, Some(to));
+            one.stage = Stage::Settled;
+            one.reported = Some(to);
             node.timers.insert(now.after_ms(REPORT_MS), Timer::Move(key));
         }
     }
@@ -393,13 +397,18 @@ impl Moves {
 
     pub(super) fn on_abandoned(&mut self, key: PartitionKey) {
         if let Some(one) = self.moves.get_mut(&key) {
-            (one.size_bytes, one.end) = (0, None);
+            one.size_bytes = 0;
+            one.end = None;
         }
     }
 
     pub(super) fn on_promoted(&mut self, key: PartitionKey) {
         if let Some(one) = self.moves.get_mut(&key) {
-            (one.replica, one.size_bytes, one.end, one.reported, one.backoff_ms) = (None, 0, None, None, 0);
+            one.replica = None;
+            one.size_bytes = 0;
+            one.end = None;
+            one.reported = None;
+            one.backoff_ms = 0;
         }
     }
 

@@ -112,7 +112,8 @@ impl Moves {
         if !partitions.moves.is_moving(key) {
             return;
         }
-        let (assigned, is_stopping) = (Self::assigned_dir(partitions, node, key), partitions.are_closing());
+        let assigned = Self::assigned_dir(partitions, node, key);
+        let is_stopping = partitions.are_closing();
         let Some(partition) = partitions.get(key) else { return };
         let situation = Situation {
             dir: partition.dir,
@@ -203,7 +204,8 @@ impl Moves {
 
     fn copy_log(partitions: &mut Partitions, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         let Some(partition) = partitions.get(key) else { return };
-        let (from, parts) = (partition.log.dir().to_path_buf(), partition.log.parts());
+        let from = partition.log.dir().to_path_buf();
+        let parts = partition.log.parts();
         Self::work_on_copy(partitions, node, key, JobQueue::Long, effects, move |disk, replica| {
             replica.step(disk, &from, &parts).map(|()| MoveProgress::Copied)
         });
@@ -230,7 +232,8 @@ impl Moves {
             return;
         }
         let Some(partition) = partitions.get(key) else { return };
-        let (from, parts) = (partition.log.dir().to_path_buf(), partition.log.parts());
+        let from = partition.log.dir().to_path_buf();
+        let parts = partition.log.parts();
         Self::work_on_copy(partitions, node, key, JobQueue::File, effects, move |disk, replica| {
             replica.settle(disk, &from, &parts).map(|()| MoveProgress::Settled)
         });
@@ -365,7 +368,8 @@ impl Moves {
         for (requester, _) in partitions.moves.take_deletes(key) {
             partitions.responses.push((requester, delete_records_error(ErrorCode::UnknownTopicOrPartition)));
         }
-        let (code, counts) = (ErrorCode::ReplicaNotAvailable, &node.identity.shared.replica_counts);
+        let code = ErrorCode::ReplicaNotAvailable;
+        let counts = &node.identity.shared.replica_counts;
         if let Some((to, replica)) = partitions.moves.remove(key, code, &mut partitions.responses, counts) {
             Self::delete_future_replica(partitions, node, key, to, replica, effects);
         }

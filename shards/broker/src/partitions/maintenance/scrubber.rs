@@ -205,7 +205,8 @@ impl Scrubber {
                 return None;
             }
         };
-        (state.progress.cursor, state.segment) = (Some(checked.cursor), Some(range.segment));
+        state.progress.cursor = Some(checked.cursor);
+        state.segment = Some(range.segment);
         match checked.corruption? {
             Corruption::Rewritten(hole) => {
                 scrubber.counts.corrupt_ranges += 1;
@@ -254,7 +255,9 @@ impl Partitions {
                 .timers
                 .insert(node.identity.shared.scrub.charge(now.mono, JOB_BYTES_MIN), Timer::Scrub);
         };
-        let (mut read_bytes, mut hole, mut warning) = (0, None, None);
+        let mut read_bytes = 0;
+        let mut hole = None;
+        let mut warning = None;
         match step {
             ScrubStep::Loaded(result) if self.get(key).is_some() => {
                 warning = result.err().map(|it| ("failed to read scrub-checkpoint; starting a new pass", it));

@@ -14,7 +14,8 @@ impl Partition {
             return;
         }
         self.expiry_timer_at = Mono::NEVER;
-        let (hw, end) = (self.hw(), self.safe_end());
+        let hw = self.hw();
+        let end = self.safe_end();
         let mut produces = std::mem::take(&mut self.produces[1]);
         produces.retain(|produce| {
             let is_over = produce.deadline <= now && produce.end > hw && produce.end <= end;

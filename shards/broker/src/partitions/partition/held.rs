@@ -154,7 +154,8 @@ impl Partition {
                 let stored_by =
                     self.isr.followers.iter().filter(|it| produce.end <= it.end).map(|it| it.id).collect();
                 held.produces.push(HeldProduce { produce, epoch, stored_by });
-                (held.error, held.successor) = (error, None);
+                held.error = error;
+                held.successor = None;
                 all.check_at = Some(Mono(0));
             }
         }
@@ -196,7 +197,8 @@ impl Partitions {
             match (node.image.partition(key.topic, key.partition), own_log) {
                 (Some(_), Some(log)) => self.on_leader_log(node, key, epoch, &log),
                 (Some(image), None) if image.has_leader() && image.leader != own => {
-                    let (leader, leader_epoch) = (image.leader, image.leader_epoch);
+                    let leader = image.leader;
+                    let leader_epoch = image.leader_epoch;
                     let is_replica = image.replicas.contains(&own);
                     queries.push((key, EpochQuery { leader, leader_epoch, is_replica, epoch }));
                 }

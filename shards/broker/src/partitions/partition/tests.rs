@@ -48,7 +48,8 @@ fn produce(partition: &mut Partition, row: u32, acks: Acks) {
 
 #[test]
 fn produce_with_acks_1_does_not_wait_for_an_earlier_acks_all() {
-    let (mut partition, mut responses) = (leader(), Vec::new());
+    let mut partition = leader();
+    let mut responses = Vec::new();
     produce(&mut partition, 0, Acks::All { timeout_ms: 10 });
     produce(&mut partition, 1, Acks::Leader);
     let token = Token::new(Issuer::Partition, 1);
@@ -69,7 +70,8 @@ fn produce_with_acks_1_does_not_wait_for_an_earlier_acks_all() {
 
 #[test]
 fn produce_with_acks_all_expires_at_its_own_timeout() {
-    let (mut partition, mut responses) = (leader(), Vec::new());
+    let mut partition = leader();
+    let mut responses = Vec::new();
     let mut write = |partition: &mut Partition, row, timeout_ms| {
         produce(partition, row, Acks::All { timeout_ms });
         let token = Token::new(Issuer::Partition, u64::from(row) + 1);

@@ -71,7 +71,8 @@ impl RemoteReads {
         effects: &mut Effects,
     ) -> Option<ShardResponse> {
         let wait_ms = node.layers.settings.read::<i32>("remote.fetch.max.wait.ms");
-        let (cursor, deadline) = (params.offset, now.mono.after_ms(wait_ms.into()));
+        let cursor = params.offset;
+        let deadline = now.mono.after_ms(wait_ms.into());
         let fetch = RemoteFetch {
             params,
             cursor,
@@ -165,7 +166,8 @@ impl RemoteFetch {
     }
 
     fn read(&mut self, partition: &Partition, remote: &RemoteLog) -> Step {
-        let (log, offset) = (&partition.log, self.cursor);
+        let log = &partition.log;
+        let offset = self.cursor;
         let local_start = log.local_start();
         if offset > self.params.offset && offset >= local_start && log.hole_at(offset).is_none() {
             return Step::ContinueLocally;
@@ -184,14 +186,17 @@ impl RemoteFetch {
             self.cursor = copy.map_or(end, |copy| copy.min(end));
             return self.read(partition, remote);
         };
-        let (mut following, mut following_bytes, mut next) = (Vec::new(), 0, span.end);
+        let mut following = Vec::new();
+        let mut following_bytes = 0;
+        let mut next = span.end;
         while next < local_start
             && following.len() < FOLLOWING_COUNT_MAX
             && following_bytes < READ_AHEAD_BYTES_MAX
             && let Some(span) = spans.next()
         {
             following.push(partition.stored(span.segment));
-            (following_bytes, next) = (following_bytes + u64::from(span.segment.size_bytes), span.end);
+            following_bytes = following_bytes + u64::from(span.segment.size_bytes);
+            next = span.end;
         }
         self.span_end = span.end;
         let read = SegmentRead {
@@ -205,7 +210,8 @@ impl RemoteFetch {
     }
 
     fn find_aborted(&mut self, partition: &Partition, remote: &RemoteLog) -> Step {
-        let (log, end) = (&partition.log, self.records.as_ref().map_or(self.cursor, |(_, end)| *end));
+        let log = &partition.log;
+        let end = self.records.as_ref().map_or(self.cursor, |(_, end)| *end);
         while self.cursor < log.local_start() {
             let last = self.cursor.plus(-1);
             if self.walked_count >= WALK_COUNT_MAX
@@ -226,7 +232,8 @@ impl RemoteFetch {
                 self.span_end = span.end;
                 return Step::Store(segment.id, StoreRequest::Aborted(partition.stored(segment)));
             }
-            (self.cursor, self.walked_count) = (span.end, self.walked_count + 1);
+            self.cursor = span.end;
+            self.walked_count = self.walked_count + 1;
         }
         if log.may_hide_marker(self.params.offset..end) {
             return Step::Respond(ShardResponse::Fetch(FetchResult::error(ErrorCode::KafkaStorageError)));

@@ -160,7 +160,8 @@ impl RemoteReads {
         mut result: Option<StoreResult>,
         effects: &mut Effects,
     ) -> Option<ShardResponse> {
-        let (key, is_running) = (pending.key, !partitions.are_closing());
+        let key = pending.key;
+        let is_running = !partitions.are_closing();
         let is_open = is_running && partitions.get(key).is_some();
         let step = loop {
             let tiered = partitions.tiered(node, key, effects).ok().filter(|_| is_running);
@@ -179,7 +180,8 @@ impl RemoteReads {
                 ]
             });
         };
-        let (requester, deadline) = (pending.requester, pending.deadline);
+        let requester = pending.requester;
+        let deadline = pending.deadline;
         let response = match step {
             Step::Store(segment, request) => {
                 let held_bytes = if let Goal::Fetch(fetch) = &pending.goal { fetch.held_bytes() } else { 0 };

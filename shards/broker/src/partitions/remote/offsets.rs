@@ -54,8 +54,10 @@ impl RemoteReads {
         if let Err(error) = partition.validate_list_offsets(&query) {
             return Some(list_offsets_error(error));
         }
-        let (log, is_tiered) = (&partition.log, partition.log.config().tiering.is_some());
-        let (start, has_remote) = (log.log_start(), log.log_start() < log.local_start());
+        let log = &partition.log;
+        let is_tiered = partition.log.config().tiering.is_some();
+        let start = log.log_start();
+        let has_remote = log.log_start() < log.local_start();
         let offset = match query.timestamp.0 {
             special::LATEST_TIERED | special::EARLIEST_PENDING_UPLOAD if has_remote && !is_loaded => {
                 return Some(list_offsets_error(NOT_LOADED));
@@ -116,7 +118,8 @@ impl RemoteSearch {
         if let Err(error) = partition.validate_list_offsets(&self.query) {
             return Step::Respond(list_offsets_error(error));
         }
-        let (log, timestamp) = (&partition.log, self.target);
+        let log = &partition.log;
+        let timestamp = self.target;
         match response {
             // The log start offset has passed the matching record meanwhile.
             Some(StoreResponse::Found(Some((offset, ..)))) if offset < log.log_start() => {}
@@ -166,7 +169,8 @@ impl RemoteSearch {
             None if self.target == NEWEST => self.ceiling,
             None => local,
         };
-        (self.passed, self.cursor) = (Timestamp::NONE, partition.log.log_start());
+        self.passed = Timestamp::NONE;
+        self.cursor = partition.log.log_start();
         Step::Pause(1)
     }
 }

@@ -42,7 +42,8 @@ impl Retention {
         let partition =
             partitions.get(key).filter(|it| it.log.config().tiering.is_some() && !it.log.is_held());
         let Some(partition) = partition else { return false };
-        let (dir, start) = (partition.dir, partition.log.log_start());
+        let dir = partition.dir;
+        let start = partition.log.log_start();
         let ends = partition.log.segments().skip(1).map(|(base, ..)| base).chain([partition.log.end()]);
         if ends
             .take_while(|end| *end <= start)

@@ -280,16 +280,19 @@ impl Partitions {
         else {
             return;
         };
-        let (damaged, own) = (self.replication.repairs.damaged.entry(key).or_default(), node.identity.id);
+        let damaged = self.replication.repairs.damaged.entry(key).or_default();
+        let own = node.identity.id;
         let mut online = Vec::from_iter(
             image.replicas.iter().copied().filter(|id| *id != own && is_online(node, image, *id)),
         );
         online.sort_by_key(|id| !image.isr.contains(id));
         let seen = Seen { partition_epoch: image.partition_epoch, replicas: image.replicas.to_vec(), online };
         let was_leader = std::mem::replace(&mut damaged.is_leader, image.leader == own);
-        let (has_changed, is_reassigned) = (damaged.seen != seen, damaged.seen.replicas != seen.replicas);
+        let has_changed = damaged.seen != seen;
+        let is_reassigned = damaged.seen.replicas != seen.replicas;
         damaged.seen = seen;
-        let (mut ended, mut lost) = (std::mem::take(&mut damaged.cases), Vec::new());
+        let mut ended = std::mem::take(&mut damaged.cases);
+        let mut lost = Vec::new();
         // A repair that has failed at unknown corruption gets further once that is a hole. An election
         // resets the backoff after a failure only if it outdates a search. A new leader retries once.
         let is_due =
@@ -307,7 +310,8 @@ impl Partitions {
                 (case.incomplete, case.lacking) = Default::default();
             }
             if is_due || is_outdated {
-                (case.retry_at, case.backoff_ms) = (now.mono, 0);
+                case.retry_at = now.mono;
+                case.backoff_ms = 0;
             } else if damaged.is_leader && !was_leader {
                 case.retry_at = now.mono;
             }
@@ -337,7 +341,8 @@ impl Partitions {
         partition.log.set_lost(lost);
         if !ended.is_empty() {
             let ended = Vec::from_iter(ended.iter().map(|case| case.hole));
-            let (dir, left) = (partition.log.dir().to_owned(), partition.log.holes().to_vec());
+            let dir = partition.log.dir().to_owned();
+            let left = partition.log.holes().to_vec();
             effects.dir_job(JobQueue::File, Some(partition.dir), move |disk| {
                 // The next startup removes a mark that stays.
                 let _ = hole_marks::remove(disk, &dir, &ended, &left);
@@ -387,7 +392,8 @@ mod tests {
 
     #[test]
     fn a_replica_that_turns_out_to_have_records_of_the_hole_is_awaited_from_then_on() {
-        let (mut case, [two, three]) = (Case::default(), [2, 3].map(BrokerId));
+        let mut case = Case::default();
+        let [two, three] = [2, 3].map(BrokerId);
         for (lacking, compacted) in [(vec![two], vec![]), (vec![three], vec![two])] {
             case.on_outcome(Mono(0), Outcome::Searched { lacking, compacted, has_unknown: false });
         }

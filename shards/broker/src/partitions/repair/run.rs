@@ -121,7 +121,8 @@ pub(super) enum Outcome {
 impl Run {
     /// Searches the replicas that are online, or replaces the log with that of `whole`.
     pub fn new(partition: &Partition, hole: Hole, seen: &Seen, whole: Option<BrokerId>) -> Self {
-        let (log, ids) = (&partition.log, if whole.is_some() { whole.as_slice() } else { &seen.online });
+        let log = &partition.log;
+        let ids = if whole.is_some() { whole.as_slice() } else { &seen.online };
         let mut search = Search::new(&hole, log.log_start(), log.config().has_gaps, ids);
         search.refill = whole.map_or(search.refill, |_| Refill::Whole);
         Self {
@@ -142,7 +143,8 @@ impl Run {
 
     /// The stage after the last fetch.
     fn after_search(&mut self) -> Stage {
-        let (search, has_unknown) = (&self.search, self.search.has_unknown());
+        let search = &self.search;
+        let has_unknown = self.search.has_unknown();
         let compacted = Vec::from_iter(search.compacted());
         match (search.refill, &mut self.repair) {
             (Refill::Whole, _) if has_unknown => Stage::Ending(Outcome::Cancelled),
@@ -207,7 +209,9 @@ impl Partitions {
             is_running && (is_swapping || (has_hole && it.following.truncation.is_none()))
         });
         if !is_wanted && !matches!(run.stage, Stage::Ending(_)) {
-            (run.stage, run.in_flight, run.not_before) = (Stage::Ending(Outcome::Cancelled), None, Mono(0));
+            run.stage = Stage::Ending(Outcome::Cancelled);
+            run.in_flight = None;
+            run.not_before = Mono(0);
         }
     }
 
@@ -224,7 +228,9 @@ impl Partitions {
         let is_busy = matches!(run.stage, Stage::Starting) && (self.cleaner.is_cleaning(key) || is_moving());
         let partition =
             self.entries.get_mut(&key).and_then(Entry::open).expect("the repair is not cancelled");
-        let (log, later, refill) = (&mut partition.log, now.mono.after_ms(POLL_MS), run.search.refill);
+        let log = &mut partition.log;
+        let later = now.mono.after_ms(POLL_MS);
+        let refill = run.search.refill;
         if run.search.has_gaps && !log.config().has_gaps {
             log.set_config(LogConfig { has_gaps: true, ..log.config().clone() });
         }
@@ -344,7 +350,8 @@ impl Partitions {
         let token = self.begin(node, key, Operation::Repair);
         // A swap takes its place among rolls and deletions.
         let is_short = matches!(run.stage, Stage::Swapping(_) | Stage::Ending(_));
-        let (repair, result) = (run.repair.take(), Ok(Progress::More));
+        let repair = run.repair.take();
+        let result = Ok(Progress::More);
         let mut step = Box::new(RepairStep { repair, result, compacted_end: None, moved_bytes: 0 });
         run.in_flight = Some(InFlight::Operation);
         effects.dir_job(if is_short { JobQueue::File } else { JobQueue::Long }, Some(run.dir), move |disk| {
@@ -370,7 +377,8 @@ impl Partitions {
         run.in_flight = None;
         let response = body.and_then(|body| peers::read::<FetchRequest<'_>>(body).ok());
         let data = response.as_ref().and_then(|it| it.responses.first()?.partitions.first());
-        let (partition, id) = (self.entries.get_mut(&key).and_then(Entry::open), run.search.asked());
+        let partition = self.entries.get_mut(&key).and_then(Entry::open);
+        let id = run.search.asked();
         let finding = data.zip(partition).map_or(Finding::Unknown, |(data, partition)| {
             let witness = Witness {
                 is_in_sync: partition.isr.members.contains(&id),
@@ -430,7 +438,8 @@ impl Partitions {
         let Some((key, _)) = self.end(token) else { return };
         let mut run = self.replication.repairs.runs.remove(&key).expect("a repair outlives its jobs");
         assert!(run.in_flight == Some(InFlight::Operation), "no fetch overlaps a job");
-        (run.repair, run.in_flight) = (step.repair, None);
+        run.repair = step.repair;
+        run.in_flight = None;
         run.compacted_end = run.compacted_end.max(step.compacted_end.unwrap_or_default());
         run.not_before =
             node.charge_background(now.mono, Some(run.dir), Background::CatchUp, step.moved_bytes);
@@ -574,7 +583,8 @@ fn fetch(
     effects: &mut Effects,
 ) -> Token {
     let partition = key.partition.0;
-    let (fetch_offset, partition_max_bytes) = (offset.0, max_bytes);
+    let fetch_offset = offset.0;
+    let partition_max_bytes = max_bytes;
     let entry = FetchPartition { partition, fetch_offset, partition_max_bytes, ..Default::default() };
     let topics = vec![FetchTopic { topic_id: key.topic, partitions: vec![entry], ..Default::default() }];
     let request = FetchRequest { max_bytes, topics, is_catch_up: true, ..Default::default() };

@@ -81,7 +81,8 @@ pub(super) struct Witness<'a> {
 impl Search {
     /// Searches `ids` in this order, from the log start offset on.
     pub fn new(hole: &Hole, log_start: Offset, has_gaps: bool, ids: &[BrokerId]) -> Self {
-        let (from, size) = (hole.from.max(hole.segment), (hole.position_end - hole.position) as usize);
+        let from = hole.from.max(hole.segment);
+        let size = (hole.position_end - hole.position) as usize;
         let replica = |&id| Replica { id, lacks_end: Offset::NONE, status: Status::Responsive };
         Self {
             refill: if (1..=EXACT_BYTES_MAX).contains(&size) { Refill::Exact } else { Refill::Partial },
@@ -101,7 +102,8 @@ impl Search {
     /// holes below `lost_end`.
     pub fn take_whole(&mut self, offsets: Range<Offset>, lost_end: Offset) {
         assert_eq!(self.replicas.len(), 1, "a compacted log comes from one replica");
-        (self.next, self.taken_end) = (offsets.start, Offset::ZERO);
+        self.next = offsets.start;
+        self.taken_end = Offset::ZERO;
         self.shared_loss = offsets.start..lost_end.min(self.offsets.end);
         self.offsets = offsets;
     }
@@ -154,7 +156,8 @@ impl Search {
         let (batches, is_last) = match finding {
             Finding::Batches(batches, is_last) => (batches, is_last),
             Finding::Lacks(end) if self.next == self.shared_loss.start && end < self.shared_loss.end => {
-                (self.next, self.shared_loss.start) = (end, end);
+                self.next = end;
+                self.shared_loss.start = end;
                 return None;
             }
             Finding::Lacks(end) if self.candidate.is_empty() => {
@@ -214,7 +217,8 @@ impl Search {
     /// Judges the response to the last fetch. `epochs` are those of the repairing log.
     pub fn examine(&self, data: &PartitionData<'_>, witness: &Witness<'_>, epochs: &Epochs) -> Finding {
         let records = data.records.as_deref().unwrap_or_default();
-        let (offset, all) = (self.next, Finding::Lacks(Offset(i64::MAX)));
+        let offset = self.next;
+        let all = Finding::Lacks(Offset(i64::MAX));
         let is_behind = witness.follower.is_some_and(|it| (Offset::ZERO..=offset).contains(&it.end));
         let start = witness.follower.map(|it| it.log_start).max(Some(Offset(data.hole_end)));
         match (ErrorCode::try_from(data.error_code), start.filter(|start| *start > offset)) {
@@ -228,7 +232,10 @@ impl Search {
     }
 
     fn examine_batches(&self, records: &[u8], witness: &Witness<'_>, epochs: &Epochs) -> Finding {
-        let (mut len, mut next, mut taken_end, end) = (0, self.next, self.taken_end, self.offsets.end);
+        let mut len = 0;
+        let mut next = self.next;
+        let mut taken_end = self.taken_end;
+        let end = self.offsets.end;
         // A log has no leader epochs for the offsets that it has skipped, or that were compacted before it
         // copied them.
         let may_be_skipped = |header: &Header| {
@@ -259,7 +266,9 @@ impl Search {
                 let is_confirmed = Header::parse(rest).is_ok_and(|after| after.base == header.last.plus(1));
                 break if is_confirmed { header.last.plus(1) } else { next.plus(1) };
             }
-            (len, next, taken_end) = (len + batch.len(), header.last.plus(1), header.last.plus(1));
+            len = len + batch.len();
+            next = header.last.plus(1);
+            taken_end = header.last.plus(1);
         };
         match len {
             0 => Finding::Lacks(lacks_end),
@@ -273,15 +282,17 @@ impl Search {
         let pairs = headers(&batches).zip(headers(&batches).skip(1));
         self.has_gaps |=
             pairs.filter(|(before, it)| it.magic == 2 && it.base > before.last.plus(1)).count() > 1;
-        let (mut len, mut gap_end) = (0, self.offsets.end);
+        let mut len = 0;
+        let mut gap_end = self.offsets.end;
         for header in headers(&batches) {
             // A message of format 0 or 1 has only its last offset.
             if (header.magic == 2 && header.base > self.next) || (self.has_gaps && header.is_compacted()) {
                 gap_end = header.base;
                 break;
             }
-            (len, self.next, self.taken_end) =
-                (len + header.size as usize, header.last.plus(1), header.last.plus(1));
+            len = len + header.size as usize;
+            self.next = header.last.plus(1);
+            self.taken_end = header.last.plus(1);
         }
         let replica = &mut self.replicas[self.index];
         match len {
@@ -296,7 +307,8 @@ impl Search {
     fn drop_candidate(&mut self) -> Option<Bytes> {
         if self.refill == Refill::Exact {
             self.candidate.clear();
-            (self.index, self.next) = (self.index + 1, self.offsets.start);
+            self.index = self.index + 1;
+            self.next = self.offsets.start;
         }
         None
     }

@@ -37,7 +37,8 @@ impl Partition {
     /// would mix two compactions, so the log starts where the earliest in-sync follower's does, as it would
     /// after an election. Returns whether the log start offset has moved.
     pub(super) fn maybe_start_with_followers(&mut self, supplier: BrokerId, effects: &mut Effects) -> bool {
-        let (config, from) = (self.log.config(), self.log.log_start());
+        let config = self.log.config();
+        let from = self.log.log_start();
         let followers = self.isr.members.iter().filter_map(|id| self.isr.follower(*id));
         let earliest = followers.min_by_key(|it| (it.log_start, it.id != supplier));
         let Some(to) = earliest.filter(|it| it.id == supplier).map(|it| it.log_start) else { return false };
@@ -63,7 +64,8 @@ impl Partitions {
         let is_cleaning = self.cleaner.is_cleaning(key);
         let Some(partition) = self.get(key) else { return StartCheck::default() };
         let Some(end) = partition.log.removed_end() else { return StartCheck::default() };
-        let (from, is_tiered) = (partition.log.local_start(), partition.log.config().tiering.is_some());
+        let from = partition.log.local_start();
+        let is_tiered = partition.log.config().tiering.is_some();
         let undecided =
             StartCheck { has_moved: false, is_undecided: true, copied_end: is_tiered.then_some(end) };
         if is_cleaning || partition.log.is_held() || partition.following.truncation.is_some() {

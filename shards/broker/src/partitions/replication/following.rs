@@ -416,7 +416,9 @@ impl Partition {
         }
         if self.is_unwritable {
             let log_start = self.log.log_start();
-            let (offset, last_epoch, hw) = (BEYOND, leader_epoch, Offset::NONE);
+            let offset = BEYOND;
+            let last_epoch = leader_epoch;
+            let hw = Offset::NONE;
             return Readiness::Ready(Position { leader_epoch, offset, last_epoch, log_start, hw });
         }
         if self.is_rolling_back {
@@ -430,7 +432,9 @@ impl Partition {
 
     #[inline]
     fn position(&self, leader_epoch: LeaderEpoch) -> Position {
-        let (offset, log_start, hw) = (self.safe_end(), self.log.log_start(), self.hw());
+        let offset = self.safe_end();
+        let log_start = self.log.log_start();
+        let hw = self.hw();
         let last_epoch = match self.epoch_of(Offset(offset.0 - 1)) {
             last if bugs::is_injected("KAFKA-7164") && last.0 + 1 < leader_epoch.0 => LeaderEpoch::NONE,
             _ if bugs::is_injected("KAFKA-10706") => self.epoch_of(offset),
@@ -447,7 +451,8 @@ impl Partition {
         mut records: Bytes,
         spare: &mut Vec<Vec<Bytes>>,
     ) -> Result<(), ReplicationFailure> {
-        let (mut run, mut size): (Option<Placement>, usize) = (None, 0);
+        let mut run: Option<Placement> = None;
+        let mut size: usize = 0;
         loop {
             let next = self.plan_batch(now, &records[size..]);
             let goes_on = matches!(&next, Ok(Some((placement, _))) if !placement.rolled);

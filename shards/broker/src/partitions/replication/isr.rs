@@ -146,7 +146,8 @@ impl Isr {
     ) {
         if image.leader != own || begins_at.is_some() {
             self.followers.clear();
-            (self.commit_wait, self.has_pipelined) = (None, false);
+            self.commit_wait = None;
+            self.has_pipelined = false;
             self.epoch_start = begins_at.unwrap_or(Offset::NONE);
             self.commit(&image.isr, image.partition_epoch);
         } else if image.partition_epoch > self.partition_epoch {
@@ -180,10 +181,12 @@ impl Isr {
         let is_removed = |it: &&mut Follower| self.members.contains(&it.id) && !members.contains(&it.id);
         for follower in self.followers.iter_mut().filter(is_removed) {
             // Otherwise the high watermark would wait while a thawed broker fetches its whole backlog.
-            (follower.caught_up_at, follower.last_fetch) = (None, None);
+            follower.caught_up_at = None;
+            follower.last_fetch = None;
         }
         members.clone_into(&mut self.members);
-        (self.partition_epoch, self.pending) = (partition_epoch, None);
+        self.partition_epoch = partition_epoch;
+        self.pending = None;
         self.is_replaced = false;
         self.followers.iter_mut().for_each(|follower| follower.is_joining = false);
         self.set_drain(None);
@@ -191,7 +194,8 @@ impl Isr {
 
     /// Drops a proposal that the controller has rejected.
     pub fn roll_back(&mut self, now: Mono) {
-        (self.pending, self.quiet_until) = (None, now.after_ms(REJECTION_BACKOFF_MS));
+        self.pending = None;
+        self.quiet_until = now.after_ms(REJECTION_BACKOFF_MS);
         self.set_drain(None);
     }
 
@@ -217,8 +221,10 @@ impl Isr {
     /// and it is out of sync as soon as it lacks a record.
     pub fn on_unwritable(&mut self, replica: &FetchingReplica) {
         if let Some(follower) = self.followers.iter_mut().find(|it| it.id == replica.id) {
-            (follower.is_joining, follower.is_near_end) = (false, false);
-            (follower.caught_up_at, follower.last_fetch) = (None, None);
+            follower.is_joining = false;
+            follower.is_near_end = false;
+            follower.caught_up_at = None;
+            follower.last_fetch = None;
             follower.log_start = replica.log_start;
         }
     }
@@ -299,19 +305,22 @@ impl Isr {
         let Some(follower) = self.followers.iter_mut().find(|it| it.id == replica.id) else { return false };
         if follower.broker_epoch != replica.broker_epoch && !self.members.contains(&replica.id) {
             // Otherwise the high watermark would wait while a restarted broker fetches its whole backlog.
-            (follower.caught_up_at, follower.last_fetch) = (None, None);
+            follower.caught_up_at = None;
+            follower.last_fetch = None;
         }
         let fetch = (context.now, context.end);
         let reached =
             [Some(fetch), follower.last_fetch].into_iter().flatten().find(|(_, end)| offset >= *end);
         follower.caught_up_at = follower.caught_up_at.max(reached.map(|(at, _)| at));
         if reached.is_some() || follower.last_fetch.is_none_or(|(_, end)| sent.0 < end) {
-            (follower.is_near_end, follower.last_fetch) = (reached.is_some(), Some(fetch));
+            follower.is_near_end = reached.is_some();
+            follower.last_fetch = Some(fetch);
         }
         if offset < follower.end {
             follower.caught_up_at = follower.caught_up_at.filter(|_| offset >= context.hw);
         }
-        (follower.end, follower.log_start) = (offset, replica.log_start);
+        follower.end = offset;
+        follower.log_start = replica.log_start;
         follower.broker_epoch = replica.broker_epoch;
         if self.members.contains(&replica.id) {
             if offset >= context.hw {

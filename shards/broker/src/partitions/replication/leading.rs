@@ -197,7 +197,8 @@ impl Partitions {
             return;
         }
         partition.isr.has_pipelined = true;
-        let (proposed, responses) = (&mut self.replication.proposed, &mut self.responses);
+        let proposed = &mut self.replication.proposed;
+        let responses = &mut self.responses;
         if partition.acknowledge(now, node, &replica, (offset, sent), proposed, responses) {
             partition.fire(&mut self.fired);
             self.schedule.add_changed(partition);

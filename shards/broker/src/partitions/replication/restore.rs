@@ -85,7 +85,9 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         let Some(restore) = self.replication.restores.remove(&token) else { return };
-        let (key, last, is_running) = (restore.key, restore.segment.last, !self.are_closing());
+        let key = restore.key;
+        let last = restore.segment.last;
+        let is_running = !self.are_closing();
         let partition = self.entries.get_mut(&key).and_then(Entry::open);
         // A new leader epoch cancels the restore.
         let Some(partition) = partition.filter(|it| is_running && it.following.restore == Some(token)) else {

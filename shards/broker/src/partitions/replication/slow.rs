@@ -97,7 +97,8 @@ impl Delays {
 
     fn record(&mut self, now: Mono, ticks: u32) {
         if ticks >= self.recent_ticks(now) {
-            (self.peak_ticks, self.peak_at) = (ticks, now);
+            self.peak_ticks = ticks;
+            self.peak_at = now;
         }
         if ticks > CALM_TICKS_MAX {
             self.calm_from = now.after_ms(CALM_MS);
@@ -201,7 +202,8 @@ impl Partitions {
         node: &mut Node,
         effects: &mut Effects,
     ) {
-        let (own, slow) = (node.identity.id, &mut self.replication.slow);
+        let own = node.identity.id;
+        let slow = &mut self.replication.slow;
         let Some(ticked_at) = slow.ticked_at.take() else { return };
         let decay_ms = now.mono.since(ticked_at).as_millis() as i64 / DECAY_DIVISOR;
         slow.scores_ms.values_mut().for_each(|ms| *ms -= decay_ms);
@@ -213,13 +215,15 @@ impl Partitions {
         }
         slow.idle_ticks = if slow.written.is_empty() { slow.idle_ticks.saturating_add(1) } else { 0 };
 
-        let (mut samples, mut late) = (std::mem::take(&mut slow.samples), Vec::new());
+        let mut samples = std::mem::take(&mut slow.samples);
+        let mut late = Vec::new();
         samples.retain_mut(|sample| self.advance_sample(now, node, sample, &mut late, effects));
         for _ in 0..VISITS_COUNT_MAX {
             let Some(key) = self.replication.slow.written.pop_front() else { break };
             let Some(partition) = self.entries.get_mut(&key).and_then(Entry::partition) else { continue };
             partition.isr.awaits_sample = false;
-            let (role, end) = (partition.role, partition.log.planned_end());
+            let role = partition.role;
+            let end = partition.log.planned_end();
             let mut sample = Sample { key, role, end, since: now.mono, ticks: 0, fastest_ticks: None };
             if self.advance_sample(now, node, &mut sample, &mut late, effects)
                 && samples.len() < SAMPLES_COUNT_MAX
@@ -255,7 +259,8 @@ impl Partitions {
         late: &mut Vec<BrokerId>,
         effects: &mut Effects,
     ) -> bool {
-        let (own, slow) = (node.identity.id, &mut self.replication.slow);
+        let own = node.identity.id;
+        let slow = &mut self.replication.slow;
         let Some(partition) = self.entries.get_mut(&sample.key).and_then(Entry::open) else { return false };
         if partition.role != sample.role || partition.log.planned_end() < sample.end {
             return false;

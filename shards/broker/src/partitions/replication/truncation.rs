@@ -152,12 +152,11 @@ impl Partitions {
             let Some(truncation) = partition.following.truncation.as_ref().filter(|_| !log.is_held()) else {
                 continue;
             };
-            let (to, is_restart, dir) = (
-                truncation.to,
-                truncation.restart_with.is_some() || truncation.to < log.log_start(),
-                log.dir().to_owned(),
-            );
-            let (remote, hole_end) = (truncation.remote.clone(), truncation.hole.as_ref().map(|it| it.0));
+            let to = truncation.to;
+            let is_restart = truncation.restart_with.is_some() || truncation.to < log.log_start();
+            let dir = log.dir().to_owned();
+            let remote = truncation.remote.clone();
+            let hole_end = truncation.hole.as_ref().map(|it| it.0);
             let rules = OpenRules {
                 config: log.config().clone(),
                 now: now.wall,
@@ -205,7 +204,8 @@ impl Partitions {
         let Some((key, _)) = self.end(token) else { return };
         let is_closing = self.are_closing();
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::partition) else { return };
-        let (dir, mut entries) = (partition.dir, CheckpointEntries::of(partition.dir));
+        let dir = partition.dir;
+        let mut entries = CheckpointEntries::of(partition.dir);
         match result {
             Ok(loaded) => {
                 partition.log.reload(*loaded, now);
@@ -280,7 +280,8 @@ impl Partitions {
         partition.schedule = ScheduleState::default();
         partition.cleaner.on_holes_changed();
         partition.log.roll(now);
-        let (role, dir) = (partition.role, partition.dir);
+        let role = partition.role;
+        let dir = partition.dir;
         if !is_wanted(node, key) {
             return self.leave(node, key, effects);
         }

@@ -145,7 +145,8 @@ impl Partitions {
             health.entry(key).or_default().step(now.mono, Finding::Unfit, &PROBATION);
             Replica { dir, since: now.mono, state: State::Staying, check_at: Mono::NEVER, cause }
         });
-        (replica.dir, replica.cause) = (dir, cause);
+        replica.dir = dir;
+        replica.cause = cause;
         if let Some(dir) = dir {
             let bytes = probe_bytes.entry(dir).or_insert_with(|| {
                 node.timers.insert(now.mono.after_ms(PROBE_INTERVAL_MS), Timer::Probe(dir));
@@ -167,8 +168,8 @@ impl Partitions {
     fn apply_restrictions(&mut self, node: &Node, key: PartitionKey) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::partition) else { return };
         let Unwritable { replicas, suspended, .. } = &self.replication.unwritable;
-        let (state, is_suspended) =
-            (replicas.get(&key).map(|replica| replica.state), suspended.contains(&key));
+        let state = replicas.get(&key).map(|replica| replica.state);
+        let is_suspended = suspended.contains(&key);
         let image = node.image.partition(key.topic, key.partition);
         let is_leaving = is_suspended && image.is_some_and(|image| has_successor(node, image, true));
         partition.is_unwritable = is_suspended || state.is_some();
@@ -215,7 +216,9 @@ impl Partitions {
             self.report_dir(node, key, dir);
         }
         let Some(replica) = self.replication.unwritable.replicas.get(&key) else { return };
-        let (state, dir, cause) = (replica.state, replica.dir, replica.cause);
+        let state = replica.state;
+        let dir = replica.dir;
+        let cause = replica.cause;
         if cause != Cause::FailedWrite
             && self.get(key).is_some_and(|it| {
                 !matches!(it.role, Role::Leader(_))
@@ -320,7 +323,8 @@ impl Partitions {
             return true;
         };
         // A later write that failed has lowered the planned end.
-        let (isr, end) = (&mut leader.isr, end.min(context.planned_end));
+        let isr = &mut leader.isr;
+        let end = end.min(context.planned_end);
         if isr.have_all_reached(end, context.hw) {
             return true;
         }
@@ -364,7 +368,8 @@ impl Partitions {
             self.replication.unwritable.probe_bytes.remove(&dir);
             return;
         };
-        let (path, core) = (self.identity.dirs[usize::from(dir)].path.clone(), self.core.0);
+        let path = self.identity.dirs[usize::from(dir)].path.clone();
+        let core = self.core.0;
         effects.dir_job(JobQueue::File, Some(dir), move |disk| {
             JobResult::Probed(dir, io_result(dir::probe(disk, &path, core, size_bytes)))
         });

@@ -58,7 +58,8 @@ impl Model {
 
 #[test]
 fn tail_equals_the_file_through_truncations_and_replaced_files() {
-    let (mut tail, mut rng) = (Tail::new(100_000), Rng::new(1));
+    let mut tail = Tail::new(100_000);
+    let mut rng = Rng::new(1);
     let mut below = |end: usize| rng.next_u64() as usize % end;
     let mut logs = [(); 5].map(|()| Model::new());
     for _ in 0..20_000 {
@@ -80,7 +81,8 @@ fn tail_equals_the_file_through_truncations_and_replaced_files() {
 
 #[test]
 fn tail_cache_stops_copying_appends_when_no_consumer_fetches_them() {
-    let (mut tail, mut log) = (Tail::new(BOUND), Model::new());
+    let mut tail = Tail::new(BOUND);
+    let mut log = Model::new();
     log.fetch_at_end(&mut tail);
     for _ in 0..1_000 {
         log.write(&mut tail, 1, 1024);
@@ -105,7 +107,8 @@ fn tail_serves_10_000_busy_partitions_within_its_bound() {
 
 #[test]
 fn unsent_responses_count_against_the_bound_of_the_tail() {
-    let (mut tail, mut log) = (Tail::new(BOUND), Model::new());
+    let mut tail = Tail::new(BOUND);
+    let mut log = Model::new();
     let unsent = Vec::from_iter((0..2_000).filter_map(|_| log.round_trip(&mut tail, 8192)));
     let held = unsent.len() as u64 * 8192;
     tail.expire(NOW.after_ms(EXPIRY_AGE_MS));

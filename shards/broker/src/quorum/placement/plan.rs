@@ -101,7 +101,8 @@ impl Plan {
         let mut new = Vec::new();
         for topic in &delta.topics {
             for change in &topic.partitions {
-                let (before, after) = (leader(change.before.as_deref()), leader(change.after.as_deref()));
+                let before = leader(change.before.as_deref());
+                let after = leader(change.after.as_deref());
                 if before == after {
                     continue;
                 }
@@ -163,7 +164,8 @@ impl Plan {
         for led in topic.chunk_by_mut(|a, b| a.leader == b.leader) {
             let mut of_leader = tally(shards, led.iter().map(|it| it.shard));
             for it in led.iter_mut().filter(|it| it.shard.is_none()) {
-                let (counts, leader_limit) = (&self.counts[&it.leader], limits.by_leader[&it.leader]);
+                let counts = &self.counts[&it.leader];
+                let leader_limit = limits.by_leader[&it.leader];
                 // The rules that a shard would break, the most important first.
                 let broken = |at: usize| {
                     let is_full = self.totals[at] >= limits.total;

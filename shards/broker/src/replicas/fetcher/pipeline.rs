@@ -153,7 +153,8 @@ impl Fetcher {
     /// Returns to ordinary fetches, which first wait for the writes in flight that are not overdue.
     pub(super) fn end_pipeline(&mut self, turn: &mut Turn<'_>) {
         let (Some(pipeline), now) = (self.pipeline.take(), turn.now.mono) else { return };
-        (self.weighs_from, self.append_deadline) = (now.after_ms(UNWEIGHED_MS), now);
+        self.weighs_from = now.after_ms(UNWEIGHED_MS);
+        self.append_deadline = now;
         if self.moves_from.after_ms(MOVE_INTERVAL_MS) <= now {
             self.moves_from = self.weighs_from;
         }
@@ -223,7 +224,9 @@ impl Fetcher {
         let position = turn.partitions.written_position(turn.now, turn.node, key);
         let Some(position) = position.filter(|it| it.leader_epoch == sent.leader_epoch) else { return false };
         if position.offset > sent.offset {
-            (state.sent, state.was_served, state.backoff) = (Some(position), false, Backoff::default());
+            state.sent = Some(position);
+            state.was_served = false;
+            state.backoff = Backoff::default();
         }
         // With `flush.messages`, the written offset falls back while a sync is in flight.
         if position.offset >= sent.offset {

@@ -46,7 +46,8 @@ fn codes(response: &ProduceResponse<'_>) -> Vec<i16> {
 #[test]
 fn one_produce_adds_the_partitions_of_all_shards_with_one_record() {
     let mut script = Script::wide();
-    let (before, request) = (script.state_records_count(), script.wide_produce());
+    let before = script.state_records_count();
+    let request = script.wide_produce();
     assert_eq!(codes(&script.request(12, &request).expect("it lives")), [0; WIDTH as usize]);
     assert_eq!(script.state_records_count() - before, 1);
 }
@@ -57,7 +58,8 @@ fn a_produce_that_waits_for_the_previous_transaction_adds_its_partitions_with_on
     script.write(1, "a").expect("it lives");
     script.lead(TOPIC, 1, -1, 6);
     script.end(true).expect("it is decided");
-    let (before, request) = (script.state_records_count(), script.wide_produce());
+    let before = script.state_records_count();
+    let request = script.wide_produce();
     script.rig.pass(70);
     let sent = script.rig.send(12, &request);
     assert!(script.rig.take_response(sent).is_none(), "a marker is missing");
@@ -143,12 +145,14 @@ fn separately_validated_batches_list_all_partitions_in_add_partitions_to_txn_onc
         .producer(ProducerId(id), ProducerEpoch(epoch), 0)
         .transactional(true);
     batch.append(script.rig.now().wall, None, Some(&vec![0; 600 << 10]), []);
-    let (batch, mut request) = (batch.finish(), script.wide_produce());
+    let batch = batch.finish();
+    let mut request = script.wide_produce();
     for partition in &mut request.topic_data[0].partition_data {
         partition.records = Some(batch.clone().into());
     }
     script.rig.hold().jobs = true;
-    let (sent, mut named) = (script.rig.send(12, &request), Vec::new());
+    let sent = script.rig.send(12, &request);
+    let mut named = Vec::new();
     while script.rig.running().held_jobs() > 0 {
         script.rig.run_job(0);
         named.extend(respond_as_coordinator(&mut script.rig));

@@ -10,7 +10,9 @@ fn requests_of_a_fenced_producer_are_logged_and_rate_limited() {
     script.begin().expect("it lives");
     script.write(0, "a").expect("it lives");
     script.commit(7).expect("it lives");
-    let (produce, offsets, end) = (script.batch(1, "b"), script.offsets(8), script.ending(true));
+    let produce = script.batch(1, "b");
+    let offsets = script.offsets(8);
+    let end = script.ending(true);
     script.begin().expect("it lives");
     assert_eq!(script.rig.lines("fenced a producer on InitProducerId"), 1);
     assert_eq!(script.rig.request(12, &produce).responses[0].partition_responses[0].error_code, 47);

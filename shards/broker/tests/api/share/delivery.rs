@@ -39,8 +39,10 @@ fn share_fetch_limits_yield_the_same_ranges_for_cached_and_cold_batches() {
         ];
         for (mode, records, batch_size, bytes, expected) in cases {
             let mut member = Member::new(&mut rig, expected).with(|it| {
-                (it.share_acquire_mode, it.max_records, it.batch_size, it.max_bytes) =
-                    (mode, records, batch_size, bytes);
+                it.share_acquire_mode = mode;
+                it.max_records = records;
+                it.batch_size = batch_size;
+                it.max_bytes = bytes;
             });
             assert_eq!(member.fetch(&mut rig), expected);
         }
@@ -172,11 +174,13 @@ fn a_backlog_over_many_segments_is_delivered_once_and_in_order() {
     let mut rig = started(&[("log.segment.bytes", "1048576")]);
     (0..30).for_each(|_| produce_with(&mut rig, 0, BatchBuilder::new(Offset(0)), 100, 1_000));
     rig.restart();
-    let (mut member, mut next) = (Member::new(&mut rig, "a").with(|it| it.max_wait_ms = 1_000), 0);
+    let mut member = Member::new(&mut rig, "a").with(|it| it.max_wait_ms = 1_000);
+    let mut next = 0;
     while next < 3_000 {
         let shown = member.fetch(&mut rig);
         let (first, last) = shown.split_once('-').expect("one range");
-        let (first, last) = (first.parse().unwrap(), last.parse().unwrap());
+        let first = first.parse().unwrap();
+        let last = last.parse().unwrap();
         assert_eq!((first, member.acknowledge(&mut rig, &[(first, last, &[ACCEPT])])), (next, 0));
         next = last + 1;
     }

@@ -67,7 +67,8 @@ fn waking_a_share_fetch_costs_three_inter_shard_messages_at_any_shard_count() {
 #[test]
 fn verifications_that_are_due_at_different_times_share_a_visit() {
     let [together, apart] = [0, 10].map(|gap_ms| {
-        let (mut rig, all) = (spread_partitions(2, 40), Vec::from_iter(0..40));
+        let mut rig = spread_partitions(2, 40);
+        let all = Vec::from_iter(0..40);
         let mut member = Member::new(&mut rig, "a").of(&all);
         assert_eq!(member.fetch(&mut rig), "");
         // A partition is verified when a new session fetches it.
@@ -161,9 +162,11 @@ fn two_connections_can_have_pending_share_fetches_in_one_share_session() {
     let mut shown = pending.map(|sent| poll(&mut rig, sent).expect("a response"));
     shown.sort();
     assert_eq!(shown, ["0-0", "1-1"]);
-    (member.conn, member.request.share_session_epoch) = (conns[0], 2);
+    member.conn = conns[0];
+    member.request.share_session_epoch = 2;
     assert_eq!(member.fetch(&mut rig), "error 123");
     member.close(&mut rig);
-    (member.conn, member.request.share_session_epoch) = (conns[1], 3);
+    member.conn = conns[1];
+    member.request.share_session_epoch = 3;
     assert_eq!(member.fetch(&mut rig), "error 122");
 }

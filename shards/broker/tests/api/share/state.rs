@@ -83,7 +83,8 @@ fn a_new_leader_redelivers_only_the_unfinished_offsets_of_a_batch() {
 fn acknowledged_records_stay_acquired_until_their_share_state_write_succeeds() {
     let mut rig = started(&[]);
     produce(&mut rig, 0, 10);
-    let (mut member, mut other) = (Member::new(&mut rig, "a"), Member::new(&mut rig, "b"));
+    let mut member = Member::new(&mut rig, "a");
+    let mut other = Member::new(&mut rig, "b");
     assert_eq!(member.fetch(&mut rig), "0-9");
     rig.apply(&[partition_in(6, STATE, 0, &[1], &[1], -1)]);
     let sent = member.send(&mut rig, &[(0, 4, &[RELEASE]), (5, 9, &[ACCEPT])]);

@@ -23,7 +23,8 @@ fn acquire(
     holder: u64,
     (records_max, is_exact): (i64, bool),
 ) -> Vec<(i64, i64, i16)> {
-    let (holder, bytes_max) = (Holder(holder), u32::MAX);
+    let holder = Holder(holder);
+    let bytes_max = u32::MAX;
     let demand =
         Demand { holder, records_max, is_exact, batch_size: 500, bytes_min: 0, bytes_max, is_first: true };
     let batches = log.iter().zip(0..).map(|(&(first, end), position)| BatchPosition {
@@ -41,7 +42,8 @@ fn acquire(
 
 /// Each line of `script` is a command, optionally followed by `=>` and its expected result.
 fn check(log: &[(i64, i64)], script: &str) {
-    let (mut window, mut now) = (Window::load(Offset(0), &[], &LIMITS), Mono(0));
+    let mut window = Window::load(Offset(0), &[], &LIMITS);
+    let mut now = Mono(0);
     for line in script.lines().map(str::trim).filter(|line| !line.is_empty()) {
         let (command, expected) = line.split_once("=>").unwrap_or((line, ""));
         let words: Vec<&str> = command.split_whitespace().collect();
@@ -183,7 +185,9 @@ fn random_share_operations_finish_every_offset_and_never_lock_it_for_two_members
             let first = log[log.len() - 1].1 + if rng.one_in(5) { rng.below(20) as i64 } else { 0 };
             log.push((first, first + 1 + rng.below(20) as i64));
         }
-        let (mut window, mut now, end) = (Window::load(Offset(0), &[], &LIMITS), Mono(0), log[30].1);
+        let mut window = Window::load(Offset(0), &[], &LIMITS);
+        let mut now = Mono(0);
+        let end = log[30].1;
         // For each offset: the delivery count, whether a terminal state is stored, and the lock holder.
         let mut model = vec![(0, false, None); end as usize];
         let mut writing = None;
@@ -208,7 +212,8 @@ fn random_share_operations_finish_every_offset_and_never_lock_it_for_two_members
                 3..=5 => {
                     let first = window.start().plus(rng.below(30) as i64);
                     let kinds = [AcknowledgeType::Accept, AcknowledgeType::Release, AcknowledgeType::Renew];
-                    let (end, kind) = (first.plus(1 + rng.below(6) as i64), kinds[rng.below(3) as usize]);
+                    let end = first.plus(1 + rng.below(6) as i64);
+                    let kind = kinds[rng.below(3) as usize];
                     if window
                         .acknowledge(now, Holder(holder), &[Acknowledgement { first, end, kind }], &LIMITS)
                         .is_ok()

@@ -131,8 +131,8 @@ fn check_complete(spec: &Spec, targets: &[Arc<Partitions>], seed: u64) {
 fn check_fair_and_sticky(spec: &Spec, targets: &[Arc<Partitions>], seed: u64) {
     let size = |target: &Partitions| -> usize { target.values().map(BTreeSet::len).sum() };
     let sizes: Vec<_> = targets.iter().map(|target| size(target)).collect();
-    let (least, most) =
-        (sizes.iter().min().expect("the group has members"), sizes.iter().max().expect("as above"));
+    let least = sizes.iter().min().expect("the group has members");
+    let most = sizes.iter().max().expect("as above");
     assert!(most - least <= 1, "seed {seed}: {sizes:?}");
     for (member, target) in spec.members.iter().zip(targets) {
         let kept: usize = member

@@ -143,7 +143,8 @@ impl Placement<'_> {
     /// member with an extra task to a less loaded process.
     fn find_chain(&mut self, start: Node) -> Option<Vec<(usize, usize)>> {
         let is_leveling = matches!(start, Node::Member(_));
-        let (mut parents, mut queue) = (BTreeMap::new(), VecDeque::from([start]));
+        let mut parents = BTreeMap::new();
+        let mut queue = VecDeque::from([start]);
         let mut node = loop {
             let node = queue.pop_front()?;
             self.budget.spend(1)?;
@@ -212,7 +213,8 @@ impl Placement<'_> {
 /// get a mix.
 fn release_surplus(slots: &mut [Slot], loads: &Loads, before: &[usize]) {
     let count = slots.last().map_or(0, |slot| slot.subtopology + 1);
-    let (mut widths, mut released) = (vec![0usize; count], vec![0usize; count]);
+    let mut widths = vec![0usize; count];
+    let mut released = vec![0usize; count];
     let mut owned = vec![BTreeMap::<usize, Vec<usize>>::new(); before.len()];
     for (at, slot) in slots.iter().enumerate() {
         widths[slot.subtopology] += 1;

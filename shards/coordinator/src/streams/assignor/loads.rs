@@ -17,7 +17,9 @@ pub struct Loads {
 
 impl Loads {
     pub fn new(members: &[&Member]) -> Self {
-        let (mut indexes, mut threads, mut process) = (BTreeMap::new(), Vec::new(), Vec::new());
+        let mut indexes = BTreeMap::new();
+        let mut threads = Vec::new();
+        let mut process = Vec::new();
         for (index, member) in members.iter().enumerate() {
             let at = *indexes.entry(&member.process_id).or_insert_with(|| {
                 threads.push(Vec::new());

@@ -262,7 +262,8 @@ impl Placement<'_> {
             });
             if let Some(other) = found {
                 swap(cold[other]).into_iter().for_each(|step| self.apply(step));
-                (cold[one].1, cold[other].1) = (cold[other].1, from);
+                cold[one].1 = cold[other].1;
+                cold[other].1 = from;
             }
         }
     }

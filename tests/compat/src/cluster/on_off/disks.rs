@@ -46,7 +46,8 @@ pub struct Disks {
 impl Disks {
     /// `None` where mounting is not allowed.
     pub fn mount() -> Option<Self> {
-        let (folder, mut command) = (Folder::new("on-off-disks"), Command::new("sh"));
+        let folder = Folder::new("on-off-disks");
+        let mut command = Command::new("sh");
         command.args(["-c", CLEANER]).arg(folder.path());
         // In a process group of its own, it survives a signal to ours.
         command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());

@@ -31,7 +31,8 @@ const NOTICED_MS: u64 = 5_000;
 /// Returns how many seeds failed.
 pub fn run() -> u32 {
     let number = |name| std::env::var(name).map_or(1, |text| text.parse::<u64>().expect("a number"));
-    let (first, only) = (number("ON_OFF_SEED"), std::env::var("ON_OFF_FAULTS").ok());
+    let first = number("ON_OFF_SEED");
+    let only = std::env::var("ON_OFF_FAULTS").ok();
     let mut report = Report::new("cluster");
     for seed in first..first + number("ON_OFF_SEEDS") {
         let title = format!("the watchdog and fast failover do no harm, ON_OFF_SEED={seed}");
@@ -54,7 +55,8 @@ fn compare(faults: &[Fault], disks: &Disks) -> Result<String, String> {
     let now_ms = || began.elapsed().as_millis() as u64;
     let mut sides = in_parallel(&Mode::ALL, |mode| Side::up(*mode, disks))?;
     in_parallel(&sides, Side::recover)?;
-    let (mut periods, mut problems) = (Vec::new(), Vec::new());
+    let mut periods = Vec::new();
+    let mut problems = Vec::new();
     for fault in faults {
         let start_ms = now_ms();
         println!("at {start_ms} ms: {fault}");
@@ -142,7 +144,8 @@ fn in_parallel<T: Sync, R: Send>(
 /// Prints each client's longest waits during a fault and the recovery from it. Returns those that are too
 /// long.
 fn compare_waits(fault: &Fault, period_ms: &Range<u64>, outcomes: &[Vec<Outcome>]) -> Vec<String> {
-    let (mut line, mut problems) = (format!("  {:<23} {:>5}", fault.name, fault.length_ms), Vec::new());
+    let mut line = format!("  {:<23} {:>5}", fault.name, fault.length_ms);
+    let mut problems = Vec::new();
     let off_waits_ms = outcomes[0].iter().flat_map(|it| longest_waits_ms(&it.waits, period_ms).into_values());
     let slowest_off_ms = off_waits_ms.max().unwrap_or(0);
     for (index, (name, ..)) in CLIENTS.into_iter().enumerate() {

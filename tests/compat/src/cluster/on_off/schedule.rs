@@ -54,7 +54,9 @@ const KINDS: [(&str, Kind, Scope, RangeInclusive<u64>); 12] = [
 ];
 
 pub fn faults(seed: u64) -> Vec<Fault> {
-    let (rng, mut kinds, mut faults) = (&mut Rng::new(seed), KINDS.to_vec(), Vec::new());
+    let rng = &mut Rng::new(seed);
+    let mut kinds = KINDS.to_vec();
+    let mut faults = Vec::new();
     let mut victim = rng.below(3) as i32;
     while !kinds.is_empty() {
         let (name, kind, scope, seconds) = kinds.swap_remove(rng.below(kinds.len() as u64) as usize);

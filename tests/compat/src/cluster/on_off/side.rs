@@ -139,7 +139,9 @@ impl Side {
 }
 
 fn judge(result: &ProgramResult, plain_producer: Option<u32>, began: Instant) -> Outcome {
-    let (mut events, mut times_ms, mut epochs) = (Vec::new(), Vec::new(), BTreeMap::new());
+    let mut events = Vec::new();
+    let mut times_ms = Vec::new();
+    let mut epochs = BTreeMap::new();
     let mut remark = String::new();
     for (line, at) in result.printed.lines().zip(&result.printed_at) {
         if let Some(event) = event(line) {

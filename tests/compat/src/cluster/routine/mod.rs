@@ -71,7 +71,8 @@ pub fn run() -> u32 {
     let runs_max = std::env::var("ROUTINE_RUNS").map_or(3, |text| text.parse().expect("a number"));
     let mut report = Report::new("cluster");
     report.check("applications see no kind of error, stall or hang that they do not see on Kafka", || {
-        let (mut ours, mut kafka) = (Vec::new(), Vec::new());
+        let mut ours = Vec::new();
+        let mut kafka = Vec::new();
         let faults = loop {
             if kafka.len() < ours.len() {
                 kafka.push(count(Broker::KAFKA).map_err(|error| format!("on Kafka: {error}"))?);

@@ -50,7 +50,8 @@ impl Probe {
         let probe = Self { name, delays: Arc::default() };
         let delays = Arc::downgrade(&probe.delays);
         thread::spawn(move || {
-            let (mut ended, mut longest_ms) = (Instant::now(), 0);
+            let mut ended = Instant::now();
+            let mut longest_ms = 0;
             while let Some(delays) = delays.upgrade() {
                 thread::sleep(sleep);
                 operation();

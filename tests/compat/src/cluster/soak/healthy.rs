@@ -67,17 +67,24 @@ pub fn run() -> u32 {
         cluster.tool("topics", &create).expect("the topic is created");
         cluster.wait_for(topic, "all are in sync", |partition| partition.isr.len() == 3);
     }
-    let (changes_before, mut producers) = (alarms::changes(&cluster).len(), Vec::new());
+    let changes_before = alarms::changes(&cluster).len();
+    let mut producers = Vec::new();
     let probes = [Probe::of_cpu(), Probe::of_disk(&cluster[1].folder().join("probe"))];
-    let (began, began_ms, duration) = (Instant::now(), alarms::now(), Duration::from_secs(seconds));
+    let began = Instant::now();
+    let began_ms = alarms::now();
+    let duration = Duration::from_secs(seconds);
     for ((topic, count, _), load) in TOPICS.into_iter().zip(&loads) {
         for partition in (0..PARTITIONS).flat_map(|it| std::iter::repeat_n(it, count)) {
-            let (brokers, load) = (cluster.brokers(), Arc::downgrade(load));
+            let brokers = cluster.brokers();
+            let load = Arc::downgrade(load);
             producers.push(thread::spawn(move || keep_producing(&brokers, topic, partition, &load)));
         }
     }
 
-    let (mut size_max, mut checks_count, mut changes_count, mut held_percents) = (0, 0_u64, 0, [0; 2]);
+    let mut size_max = 0;
+    let mut checks_count = 0_u64;
+    let mut changes_count = 0;
+    let mut held_percents = [0; 2];
     let mut report_at = Duration::ZERO;
     while report_at < duration {
         report_at = duration.min(report_at + REPORT_INTERVAL);

@@ -44,7 +44,8 @@ pub(super) fn exercise(soak: &mut Soak, Nodes { new, old, third }: Nodes, releas
 
 /// The leader's scrubber finds a corrupt batch. It is repaired from the second replica.
 fn repair_hole(soak: &Soak, replicas @ [leader, successor, _]: [i32; 3]) {
-    let (topic, node) = (five_segments(soak, replicas), &soak.cluster[leader]);
+    let topic = five_segments(soak, replicas);
+    let node = &soak.cluster[leader];
     let repairs_count = node.times_logged("repaired corrupt batches");
     corrupt_second_record(soak, leader);
     wait_until("the hole is repaired", || node.times_logged("repaired corrupt batches") > repairs_count);
@@ -57,7 +58,8 @@ fn repair_hole(soak: &Soak, replicas @ [leader, successor, _]: [i32; 3]) {
 
 /// The only replica has a hole. New followers learn of it from a tagged field, and keep the same hole.
 fn skip_hole(soak: &Soak, replicas @ [leader, follower, _]: [i32; 3]) {
-    let (topic, node) = (five_segments(soak, replicas), &soak.cluster[leader]);
+    let topic = five_segments(soak, replicas);
+    let node = &soak.cluster[leader];
     faults::assign(soak, HOLES, 1, &[leader], "");
     let holes_count = node.times_logged("found corrupt batches");
     corrupt_second_record(soak, leader);
@@ -97,7 +99,8 @@ fn continue_balance(soak: &Soak, brokers: [i32; 2], released: &Path) {
         let _ = cluster.tool("cluster balance", &format!("--execute {CRAWL} --measure 2000 --timeout 12000"));
         is_recorded(soak.admin("configs", "--describe --broker-defaults"))
     });
-    let (address, config) = (cluster[1].address(), cluster[1].folder().join("admin.properties"));
+    let address = cluster[1].address();
+    let config = cluster[1].folder().join("admin.properties");
     let options = format!("--bootstrap-server {address} --command-config {}", config.display());
     run_binary(released, &format!("cluster balance --execute --timeout 120000 {options}"))
         .unwrap_or_else(|printed| panic!("{printed}"));

@@ -79,7 +79,8 @@ struct Soak {
 /// Returns how many checks failed.
 pub fn run() -> u32 {
     let number = |name, default| std::env::var(name).map_or(default, |it| it.parse().expect("a number"));
-    let (seconds, seed) = (number("SOAK_SECONDS", 1500), number("SOAK_SEED", 1));
+    let seconds = number("SOAK_SECONDS", 1500);
+    let seed = number("SOAK_SEED", 1);
     let mut report = Report::new("soak");
     report.check("nothing is lost or stuck, and memory, descriptors and files level off", || {
         std::panic::catch_unwind(|| {
@@ -103,7 +104,8 @@ impl Soak {
             let pair = [mount()?, mount()?];
             let dirs = pair.each_ref().map(|disk| disk.at.join("data").display().to_string()).join(",");
             append(node, &format!("{SETTINGS}log.dirs={dirs}\nrsm.config.dir={}\n", store.path().display()));
-            let (id, file) = (it::node::CLUSTER_ID, node.properties().display());
+            let id = it::node::CLUSTER_ID;
+            let file = node.properties().display();
             it::cluster::run_binary(binary, &format!("storage format -t {id} -c {file}"))?;
             disks.push(pair);
         }
@@ -133,7 +135,8 @@ impl Soak {
     }
 
     fn run(mut self, duration: Duration) -> Result<String, String> {
-        let (start, mut samples) = (Instant::now(), Vec::new());
+        let start = Instant::now();
+        let mut samples = Vec::new();
         for (name, inject) in faults::CYCLE.iter().cycle().take_while(|_| start.elapsed() < duration) {
             self.evidence.note(name);
             inject(&mut self);

@@ -70,7 +70,8 @@ struct Upgrade {
 
 /// Returns how many checks failed.
 pub fn run() -> u32 {
-    let (released, mut report) = (release::binary(), Report::new("upgrade"));
+    let released = release::binary();
+    let mut report = Report::new("upgrade");
     report.check(&format!("a cluster of {} is upgraded and rolled back under load", release::COMMIT), || {
         build_programs()?;
         let ran = wan::run(|wan| {
@@ -157,7 +158,8 @@ impl Upgrade {
         await_no_throttle(&self.soak.cluster);
         mixed::exercise(&mut self.soak, Nodes { new: last, old: first, third: second }, released);
 
-        let (before, file) = (self.replicas(), self.soak.cluster[last].folder().join("drained.json"));
+        let before = self.replicas();
+        let file = self.soak.cluster[last].folder().join("drained.json");
         self.soak.admin("cluster drain", &format!("--broker {last} --file {}", file.display()));
         wait_until("the drain changes the replica order", || self.replicas() != before);
         self.replace(last, End::Stop, released);
@@ -226,9 +228,11 @@ fn configure(cluster: &Cluster) {
     let voter = |id: i32| format!("{id}@{FAR}:{}", cluster[id].controller().port());
     let voters = Vec::from_iter(cluster.ids().map(voter)).join(",");
     for id in cluster.ids() {
-        let (node, peers) = (&cluster[id], PEERS_PORT + id as u16);
+        let node = &cluster[id];
+        let peers = PEERS_PORT + id as u16;
         let near = format!("NODES://{},CLIENTS://{}", node.address(), node.external());
-        let (controller, admin) = (node.controller(), admin_address(id));
+        let controller = node.controller();
+        let admin = admin_address(id);
         let lines = [
             format!("listeners={near},PEERS://0.0.0.0:{peers},CONTROLLER://0.0.0.0:{}", controller.port()),
             format!("advertised.listeners={near},PEERS://{FAR}:{peers},CONTROLLER://{controller}"),

@@ -76,7 +76,8 @@ pub fn is_replica(folder: &str) -> bool {
 impl Aging {
     pub fn new(rng: Rng, nodes: &Nodes) -> Self {
         let topic = |index: usize| {
-            let (name, is_compacted) = (format!("{PREFIX}{index}"), !index.is_multiple_of(3));
+            let name = format!("{PREFIX}{index}");
+            let is_compacted = !index.is_multiple_of(3);
             let configs = [
                 ("cleanup.policy", policy(is_compacted)),
                 ("retention.ms", "-1"),
@@ -275,7 +276,8 @@ impl Aging {
         let options =
             ProduceOptions { transactional_id: Some(TRANSACTIONAL_ID), version_max: 9, ..Default::default() };
         produce(nodes, topic, batches.collect(), &options);
-        let (producer_id, producer_epoch) = (producer.id.0, producer.epoch.0);
+        let producer_id = producer.id.0;
+        let producer_epoch = producer.epoch.0;
         let end = EndTxnRequest {
             transactional_id: TRANSACTIONAL_ID.into(),
             producer_id,

@@ -96,7 +96,8 @@ fn accidents_to_one_node_lose_no_record_and_are_never_silent() {
     for seed in first..first + number("ACCIDENTS_SEEDS", 4) {
         let mut rng = Rng::new(seed);
         // Node 1 leads, and node 2 follows.
-        let (accident, victim) = (Accident::draw(seed, &mut rng), if rng.one_in(3) { 2 } else { 1 });
+        let accident = Accident::draw(seed, &mut rng);
+        let victim = if rng.one_in(3) { 2 } else { 1 };
         println!("ACCIDENTS_FROM={seed}: {accident:?} on node {victim}");
         run(accident, victim);
     }
@@ -116,7 +117,8 @@ fn run(accident: Accident, victim: i32) {
     (1..=3).for_each(|id| cluster[id].wait_until("it is ready", |node| node.times_logged("msg=ready") > 0));
     cluster[1].tool("topics --create --topic t --replica-assignment 1:2:3,1:2:3");
     let [damaged, untouched] = [0, 1].map(|partition| Producer::start(&cluster, partition));
-    let (data, older) = (cluster[victim].data(), cluster[victim].folder().join("older"));
+    let data = cluster[victim].data();
+    let older = cluster[victim].folder().join("older");
     let wait_for_segments =
         |count| wait_until("the log rolls", || segments(&data.join("t-0")).len() >= count);
     wait_for_segments(2);
@@ -305,7 +307,8 @@ struct Disks {
 impl Disks {
     fn under(node: &Node) -> Option<Self> {
         let folder = it::folder::Folder::new("disks");
-        let (below, data) = (folder.join("below"), folder.join("below/data"));
+        let below = folder.join("below");
+        let data = folder.join("below/data");
         fs::create_dir(&below).expect("a writable folder");
         let outer = Tmpfs::ext4_under(&below, 384)?;
         copy(&node.data(), &data);
@@ -339,7 +342,8 @@ impl Producer {
         let acknowledged = Arc::new(Mutex::new(BTreeMap::new()));
         let shared = Arc::downgrade(&acknowledged);
         std::thread::spawn(move || {
-            let (mut kept, options) = (None, ProduceOptions { timeout_ms: 1_000, ..Default::default() });
+            let mut kept = None;
+            let options = ProduceOptions { timeout_ms: 1_000, ..Default::default() };
             for number in 0u64.. {
                 std::thread::sleep(Duration::from_millis(50));
                 let Some(acknowledged) = shared.upgrade() else { return };
@@ -348,8 +352,8 @@ impl Producer {
                     continue;
                 };
                 let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("after 1970");
-                let (value, mut batch) =
-                    (format!("{number:02000}").into_bytes(), BatchBuilder::new(Offset(0)));
+                let value = format!("{number:02000}").into_bytes();
+                let mut batch = BatchBuilder::new(Offset(0));
                 batch.append(Timestamp(now.as_millis() as i64), None, Some(&value), []);
                 if let Ok(produced) = connection.produce("t", partition, &batch.finish(), &options) {
                     // The first value stays, so that the loss of its record is noticed.
@@ -377,9 +381,11 @@ impl Producer {
 
     /// Whether a new consumer of partition 0 gets every record from `start` on that is acknowledged so far.
     fn is_served(&self, cluster: &Cluster, start: Offset) -> bool {
-        let (acknowledged, nodes) = (self.acknowledged().split_off(&start), cluster.brokers());
+        let acknowledged = self.acknowledged().split_off(&start);
+        let nodes = cluster.brokers();
         let Some(mut connection) = (0..3).find_map(|at| leader(&nodes, at, 0)) else { return false };
-        let (mut fetched, mut next) = (BTreeMap::new(), start);
+        let mut fetched = BTreeMap::new();
+        let mut next = start;
         while acknowledged.last_key_value().is_some_and(|(last, _)| next <= *last) {
             let options = FetchOptions { max_wait_ms: 0, ..FetchOptions::default() };
             let Some(found) =
@@ -437,8 +443,8 @@ fn status(cluster: &Cluster, victim: i32) -> String {
 
 /// Whether the victim's log and `cluster status` both name the partition, or the node if it has exited.
 fn is_named(cluster: &Cluster, victim: i32) -> bool {
-    let (log, status) =
-        (fs::read_to_string(cluster[victim].log_file()).unwrap_or_default(), status(cluster, victim));
+    let log = fs::read_to_string(cluster[victim].log_file()).unwrap_or_default();
+    let status = status(cluster, victim);
     let mut errors = log.lines().filter(|line| line.contains("level=error"));
     if has_exited(&cluster[victim]) {
         let data = cluster[victim].data().display().to_string();

@@ -206,7 +206,8 @@ fn strays_are_shown_and_deleted_unless_they_may_be_the_only_copy() {
         names.sort();
         names
     };
-    let (all, printed) = (left(), strays("").unwrap());
+    let all = left();
+    let printed = strays("").unwrap();
     for state in ["fully replicated elsewhere", "unknown topic id", "beyond the leader's"] {
         assert!(printed.contains(state), "{printed}");
     }

@@ -23,7 +23,8 @@ fn dropped_packets_replace_a_controller_and_shrink_an_isr() {
         if !succeeds(apart().arg("true")) {
             return it::skipped("it needs `ip`, and the right to make a network namespace");
         }
-        let (program, test) = (std::env::current_exe().expect("it runs"), std::thread::current());
+        let program = std::env::current_exe().expect("it runs");
+        let test = std::thread::current();
         return assert!(succeeds(
             apart().arg(program).args(["--exact", test.name().expect("it has the test's")])
         ));

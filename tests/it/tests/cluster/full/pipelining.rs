@@ -59,9 +59,11 @@ fn at_saturation_no_isr_shrinks_a_restarted_follower_rejoins_and_a_reassignment_
     zones.cluster.connect_as("security.protocol=PLAINTEXT");
     // Node 3 leads nothing, so no producer may see an error.
     zones.run(Duration::from_millis(10), "1:2:3,2:1:3,1:2:3,2:1:3,1:2:3", |_, mut zones| {
-        let (running, since) = (Arc::new(()), Instant::now());
+        let running = Arc::new(());
+        let since = Instant::now();
         let producers = [0, 1, 2, 3, 4].map(|partition| {
-            let (leader, running) = (zones.cluster[partition % 2 + 1].address(), Arc::downgrade(&running));
+            let leader = zones.cluster[partition % 2 + 1].address();
+            let running = Arc::downgrade(&running);
             std::thread::spawn(move || saturate(leader, partition, || running.strong_count() > 0))
         });
         let stays_in_sync = |zones: &Zones, periods_count: u32, after: &str| {
@@ -126,7 +128,8 @@ fn saturate(leader: SocketAddr, index: i32, is_running: impl Fn() -> bool) -> i3
         (response.error_code == 0).then_some(ProducerId(response.producer_id))
     });
     let value = vec![7; BATCH_SIZE];
-    let (mut sent, mut acknowledged) = (0, 0);
+    let mut sent = 0;
+    let mut acknowledged = 0;
     loop {
         while sent < acknowledged + IN_FLIGHT_COUNT && is_running() {
             let mut batch = BatchBuilder::new(Offset(0)).producer(id, ProducerEpoch(0), sent);

@@ -164,8 +164,8 @@ impl Rounds<'_> {
     ) {
         let felt = std::thread::scope(|scope| {
             let run = |number| {
-                let (mut connection, client) =
-                    (connect(&self.cluster[id], &format!("{name}-{number}")), &client);
+                let mut connection = connect(&self.cluster[id], &format!("{name}-{number}"));
+                let client = &client;
                 connection.versions().expect("the node runs");
                 scope.spawn(move || client(number, &mut connection))
             };

@@ -108,8 +108,9 @@ fn clients(
     let connected = Barrier::new(CLIENTS_COUNT + 1);
     std::thread::scope(|scope| {
         let run = |number| {
-            let (mut connection, client, connected) =
-                (connect(node, &format!("app-{number}")), &client, &connected);
+            let mut connection = connect(node, &format!("app-{number}"));
+            let client = &client;
+            let connected = &connected;
             connection.versions().expect("the node runs");
             scope.spawn(move || {
                 connected.wait();
@@ -193,7 +194,8 @@ fn produces_that_hang_on_a_frozen_disk_are_shown_while_they_wait_and_so_is_the_w
         let Some(disk) = Tmpfs::ext4_under(&node.data(), 256) else {
             return it::skipped("no ext4 image can be mounted here");
         };
-        let (admin, culprit) = (start(&mut node), format!("write in {}", node.data().display()));
+        let admin = start(&mut node);
+        let culprit = format!("write in {}", node.data().display());
         let mut connection = connect(&node, "app");
         produce(&mut connection, "t", 0, 1).expect("it is acknowledged");
         std::thread::scope(|scope| {

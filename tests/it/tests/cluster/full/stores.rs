@@ -102,8 +102,10 @@ fn azurite_keeps_a_tiered_topic() {
     };
     // Azurite checks a token's audience, issuer and times, but not its signature.
     let token = |lifetime_s: u64| {
-        let (from_s, until_s) = (now_s() - 60, now_s() + lifetime_s);
-        let (aud, iss) = ("https://storage.azure.com", "https://sts.windows.net/tenant/");
+        let from_s = now_s() - 60;
+        let until_s = now_s() + lifetime_s;
+        let aud = "https://storage.azure.com";
+        let iss = "https://sts.windows.net/tenant/";
         unsigned_token(&json!({"aud": aud, "iss": iss, "iat": from_s, "nbf": from_s, "exp": until_s})) + ".AA"
     };
     std::fs::write(format!("{folder}/token"), "assertion\n").unwrap();
@@ -170,7 +172,8 @@ fn check_multipart_uploads(tiered: &Tiered) {
         for number in 0..RECORDS_COUNT {
             let mut batch = BatchBuilder::new(Offset::ZERO);
             batch.append(Timestamp(now_s() as i64 * 1000), None, Some(&value(number)), []);
-            let (batch, options) = (batch.finish(), ProduceOptions::default());
+            let batch = batch.finish();
+            let options = ProduceOptions::default();
             eventually("the batch is appended", || {
                 connection.produce(TOPIC, partition, &batch, &options).ok()
             });

@@ -29,7 +29,9 @@ fn create(cluster: &Cluster, topic: &str) {
 #[test]
 fn console_and_cli_restore_each_others_drains_but_not_those_of_another_cluster() {
     let (cluster, admin) = start(2, &[]);
-    let (api, folder, address) = (Api::open(admin), Folder::new("drain"), cluster[1].address());
+    let api = Api::open(admin);
+    let folder = Folder::new("drain");
+    let address = cluster[1].address();
     let shows =
         |states: &[&str]| api.until("maintenance", &[], |it| table(&it["brokers"], "state") == states);
     create(&cluster, "a.b");
@@ -63,7 +65,8 @@ fn console_and_cli_restore_each_others_drains_but_not_those_of_another_cluster()
 #[test]
 fn restore_fails_until_a_follower_is_in_every_isr_and_keeps_no_order_that_it_has_restored() {
     let mut cluster = Cluster::up("drain", &[BROKER, BOTH, BROKER], &[("corelog.shards", "1")]);
-    let (folder, address) = (Folder::new("drain"), cluster[2].address());
+    let folder = Folder::new("drain");
+    let address = cluster[2].address();
     let file = folder.join("drained-1.json");
     let has_order = || std::fs::read_to_string(&file).unwrap().contains("events");
     cluster.tool("topics", "--create --topic events --replica-assignment 2:1:3,2:3:1").unwrap();
@@ -86,7 +89,8 @@ fn restore_fails_until_a_follower_is_in_every_isr_and_keeps_no_order_that_it_has
 fn restore_fails_for_a_hung_broker_that_is_not_yet_fenced() {
     let settings = [("corelog.shards", "1"), ("broker.session.timeout.ms", "60000")];
     let cluster = Cluster::up("drain", &[BROKER, BOTH], &settings);
-    let (folder, address) = (Folder::new("drain"), cluster[2].address());
+    let folder = Folder::new("drain");
+    let address = cluster[2].address();
     cluster.tool("topics", "--create --topic t --replica-assignment 2:1").unwrap();
     wait_for_order(&cluster, "t", [2, 1]);
     assert!(run(&folder, address, "drain").0);
@@ -106,7 +110,8 @@ fn the_drain_file_keeps_the_replica_order_of_topics_hidden_by_acls() {
         ("corelog.shards", "1"),
     ];
     let cluster = Cluster::up("drain", &[BOTH, BROKER], &settings);
-    let (folder, address) = (Folder::new("drain"), cluster[1].address());
+    let folder = Folder::new("drain");
+    let address = cluster[1].address();
     cluster.tool("acls", "--add --allow-principal User:* --operation All --cluster").unwrap();
     cluster.tool("acls", "--add --deny-principal User:* --operation AlterConfigs --cluster").unwrap();
     for topic in ["open", "hidden", "deleted"] {

@@ -16,7 +16,8 @@ use serde_json::{Value, json};
 
 /// The entries of all pages.
 fn read(api: &Api, query: &[(&str, &str)]) -> Value {
-    let (mut entries, mut cursor) = (Vec::new(), None::<String>);
+    let mut entries = Vec::new();
+    let mut cursor = None::<String>;
     for _ in 0..1_000 {
         let own = cursor.as_deref().map(|cursor| ("cursor", cursor));
         let page = api.get("records", &[query, own.as_slice()].concat()).unwrap();
@@ -160,7 +161,8 @@ fn a_search_finds_text_that_json_escapes() {
     let mut connection = connect(&node);
     for (time, json) in (0..).zip([r#"{"c": "Zürich"}"#, r#"{"c": "Z\u00fcrich"}"#, r#"{"c": "Malm\u00f6"}"#])
     {
-        let (mut batch, bytes) = (BatchBuilder::new(Offset(0)), Some(json.as_bytes()));
+        let mut batch = BatchBuilder::new(Offset(0));
+        let bytes = Some(json.as_bytes());
         batch.append(Timestamp(time), bytes, bytes, [Header { key: b"h", value: bytes }]);
         connection.produce("t", 0, &batch.finish(), &Default::default()).unwrap();
     }

@@ -39,7 +39,8 @@ fn a_user_restricted_by_acls_sees_only_authorized_data_despite_another_users_cac
     node.tool("configs --alter --entity-type users --entity-default --add-config request_percentage=900");
     node.tool("acls --add --allow-principal User:bob --operation Read --topic open --group open");
     node.tool("acls --add --allow-principal User:bob --operation Describe --topic listed");
-    let (admin, bob) = (api.sign_in("admin", "a"), api.sign_in("bob", "b"));
+    let admin = api.sign_in("admin", "a");
+    let bob = api.sign_in("bob", "b");
 
     let access = admin.until("access", &[], |it| it["acls"]["total"] == 3);
     assert_eq!(table(&access["users"]["rows"], "name credentials/0/mechanism"), ["eve SCRAM-SHA-256"]);
@@ -111,7 +112,8 @@ fn the_messages_of_a_drain_name_only_topics_that_the_viewer_may_describe() {
     node.tool(
         "acls --add --allow-principal User:bob --operation Describe --operation DescribeConfigs --cluster",
     );
-    let (admin, bob) = (api.sign_in("admin", "a"), api.sign_in("bob", "b"));
+    let admin = api.sign_in("admin", "a");
+    let bob = api.sign_in("bob", "b");
     admin.post("brokers/drain", json!({"broker": 1, "confirm": "1"})).unwrap();
     let all = admin.until_fields("maintenance", &[], "brokers/0/state", "drain_failed");
     assert!(all.to_string().contains("secret-0 stays") && all["brokers"][0]["hiddenMessages"] == 0, "{all}");

@@ -23,7 +23,8 @@ fn with_registry(routes: Vec<(&'static str, Value)>) -> (Node, Api, String) {
             let route = routes.iter().find(|(own, _)| *own == path || path.split('?').next() == Some(own));
             let body = route.map_or(json!(404), |(_, body)| body.clone());
             std::thread::sleep(Duration::from_millis(body["delay_ms"].as_u64().unwrap_or(0)));
-            let (status, body) = (body.as_u64().unwrap_or(200), body.to_string());
+            let status = body.as_u64().unwrap_or(200);
+            let body = body.to_string();
             let _ = write!(
                 socket,
                 "HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}",
@@ -172,7 +173,8 @@ fn text_is_encoded_with_the_topics_schema_or_rejected() {
     fill(&node, "stale", None, &[b"{}"], &[]);
     ["empty", "denied", "down"].iter().for_each(|topic| create(&node, topic, 1));
 
-    let (none, order) = (Value::Null, text(r#"{"order": 8}"#));
+    let none = Value::Null;
+    let order = text(r#"{"order": 8}"#);
     let chosen = |id: &str, data: &str| json!({"encoding": "utf8", "schema": id, "data": data});
     for (topic, key, value, cause) in [
         (

@@ -70,8 +70,8 @@ fn a_throttled_client_with_a_hostile_id_is_in_the_commands_and_the_metrics_but_n
         "{attributes}"
     );
 
-    let (by_url, by_broker) =
-        (format!("--url {}", api.address), format!("--bootstrap-server {}", node.address()));
+    let by_url = format!("--url {}", api.address);
+    let by_broker = format!("--bootstrap-server {}", node.address());
     let slow = json(&format!("slow-requests {by_broker} --cause quota --last 1h"));
     assert_eq!(fields(&slow, "nodes unseen count"), "[1] [] 1");
     assert_eq!(
@@ -103,7 +103,8 @@ fn a_client_that_never_reads_is_waiting_and_slow_while_it_is_connected() {
     create(&node, "t", 1);
     let mut batch = BatchBuilder::new(Offset(0));
     batch.append(Timestamp(0), None, Some(&vec![7; 1_000_000]), []);
-    let (batch, mut deaf) = (batch.finish(), Connection::connect(node.address(), "deaf", TIMEOUT).unwrap());
+    let batch = batch.finish();
+    let mut deaf = Connection::connect(node.address(), "deaf", TIMEOUT).unwrap();
     eventually("the topic has a leader", || deaf.produce("t", 0, &batch, &Default::default()).ok());
     (0..20).for_each(|_| deaf.send_bytes(&it::requests::fetch(1)).unwrap());
     let listed = |command: &str, list: &str, holds: &dyn Fn(&Value) -> bool| {
@@ -127,7 +128,8 @@ fn the_commands_sign_in_and_name_only_what_the_acls_allow() {
     let (node, api) = start_secured();
     create(&node, "secret-topic", 1);
     node.tool(&format!("configs --alter --client secret-client {QUOTA}"));
-    let (address, admin) = (node.external().to_string(), security(&login("admin", "a")));
+    let address = node.external().to_string();
+    let admin = security(&login("admin", "a"));
     let connection = Connection::connect_with(&address, "secret-client", TIMEOUT, &admin).unwrap();
     let browser = api.sign_in("admin", "a");
     let _open = exceed_quota(&node, connection, "secret-topic", &browser);

@@ -21,7 +21,8 @@ fn a_topic_is_created_configured_written_and_deleted() {
     let produced =
         api.post("records/produce", json!({"topic": "orders", "key": key, "value": null})).unwrap();
     assert_eq!(fields(&produced, "partition offset"), "0 0");
-    let (by_size, expected) = ([("sort", "size"), ("order", "desc")], ["orders 3 1 71", "audit 1 0 0"]);
+    let by_size = [("sort", "size"), ("order", "desc")];
+    let expected = ["orders 3 1 71", "audit 1 0 0"];
     api.until_rows("topics", &by_size, "rows", "name partitionCount recordCount sizeBytes", &expected);
     let page = api.get("topics", &[("skip", "1"), ("limit", "1")]).unwrap();
     assert_eq!(fields(&page, "total rows/0/name"), "2 orders");

@@ -30,7 +30,9 @@ pub fn https(
 #[test]
 fn metrics_need_tls_and_a_password_while_probes_need_neither() {
     let admin = SocketAddr::from(([127, 0, 0, 1], free_ports::<1>()[0]));
-    let (store, ca, address) = (data("server.pem"), data("ca.crt"), admin.to_string());
+    let store = data("server.pem");
+    let ca = data("ca.crt");
+    let address = admin.to_string();
     let settings = [
         ("listener.name.external.ssl.keystore.location", store.as_str()),
         ("ssl.truststore.location", &ca),
@@ -40,7 +42,8 @@ fn metrics_need_tls_and_a_password_while_probes_need_neither() {
         ("corelog.admin.users", "prometheus:scrape-secret"),
     ];
     let mut node = started(super::node("SSL", &settings));
-    let (user, url) = (Some("prometheus:scrape-secret"), |path: &str| format!("https://{admin}{path}"));
+    let user = Some("prometheus:scrape-secret");
+    let url = |path: &str| format!("https://{admin}{path}");
     let status = |path: &str, credentials| https(&ca, &url(path), credentials, None).unwrap().0;
     eventually("it is ready", || it::http::call(admin, "GET", "/ready", "").ok().filter(|it| it.0 == 200));
     assert_eq!([status("/live", None), status("/ready", None)], [200; 2]);
@@ -79,7 +82,8 @@ fn tls_without_a_key_store_fails_startup() {
 #[test]
 fn the_metrics_listener_has_its_own_tls_and_users_and_no_console() {
     let [admin, metrics] = free_ports::<2>().map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
-    let (store, ca) = (data("server.pem"), data("ca.crt"));
+    let store = data("server.pem");
+    let ca = data("ca.crt");
     let settings = [
         ("listener.name.web.ssl.keystore.location", store.as_str()),
         ("corelog.admin.listener", &admin.to_string()),

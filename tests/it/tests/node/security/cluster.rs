@@ -11,7 +11,9 @@ use super::{PLAIN_MODULE, SCRAM_MODULE, data, login};
 #[test]
 fn a_secured_cluster_forms_replicates_and_restarts_with_a_changed_password() {
     let jaas = |password: &str| format!("{SCRAM_MODULE} username=node password={password};");
-    let (store, trusted, entry) = (data("server.pem"), data("ca.crt"), jaas("first"));
+    let store = data("server.pem");
+    let trusted = data("ca.crt");
+    let entry = jaas("first");
     let settings = [
         ("listener.security.protocol.map", "PLAINTEXT:SASL_SSL,CONTROLLER:SASL_SSL"),
         ("ssl.keystore.location", &store),
@@ -100,7 +102,8 @@ fn a_secured_cluster_forms_replicates_and_restarts_with_a_changed_password() {
 
 #[test]
 fn cluster_status_causes_no_failed_login_on_a_controller_with_sasl_ssl() {
-    let (store, trusted) = (data("server.pem"), data("ca.crt"));
+    let store = data("server.pem");
+    let trusted = data("ca.crt");
     let entry = format!("{PLAIN_MODULE} username=node password=secret user_node=secret;");
     let settings = [
         ("listener.security.protocol.map", "PLAINTEXT:SASL_SSL,CONTROLLER:SASL_SSL"),

@@ -45,7 +45,8 @@ impl Browser {
 
     fn send(&self, method: &str, path: &str, body: &str) -> Response {
         let request = it::http::encode(method, path, &self.headers, body);
-        let (mut socket, mut bytes) = (TcpStream::connect(self.address).unwrap(), Vec::new());
+        let mut socket = TcpStream::connect(self.address).unwrap();
+        let mut bytes = Vec::new();
         socket.set_read_timeout(Some(TIMEOUT)).unwrap();
         if let Some(trusted) = self.trusted.as_deref() {
             let settings =
@@ -279,8 +280,10 @@ fn the_console_shows_the_busiest_partition_first_and_the_reason_for_a_rebalance(
 
 #[test]
 fn a_user_signs_in_over_tls_and_sees_what_the_acls_allow() {
-    let (store, ca) = (data("server.pem"), data("ca.crt"));
-    let (plain, scram) = (format!("{PLAIN_MODULE} user_ops='o\"ps-secret';"), format!("{SCRAM_MODULE};"));
+    let store = data("server.pem");
+    let ca = data("ca.crt");
+    let plain = format!("{PLAIN_MODULE} user_ops='o\"ps-secret';");
+    let scram = format!("{SCRAM_MODULE};");
     // There is no trust store, and the plaintext listener's user is a super user.
     let settings = [
         ("listener.name.external.ssl.keystore.location", store.as_str()),
@@ -325,7 +328,8 @@ fn a_user_signs_in_over_tls_and_sees_what_the_acls_allow() {
     assert!(
         browser.post_session(&form).header("set-cookie").ends_with("; HttpOnly; SameSite=Strict; Secure")
     );
-    let (app, ops) = (browser.sign_in(&form), browser.sign_in(&password("PLAIN", "ops", "o\"ps-secret")));
+    let app = browser.sign_in(&form);
+    let ops = browser.sign_in(&password("PLAIN", "ops", "o\"ps-secret"));
     assert_eq!(app.get("session").json()["user"], "app");
     for route in ["node/overview", "node/cores", "node/links", "node/rebalances?group=private"] {
         assert_eq!(app.get(route).error(), "403 denied", "{route}");
@@ -408,7 +412,8 @@ fn a_console_session_ends_with_its_token_although_the_listener_allows_clock_skew
 
 #[test]
 fn with_optional_client_certificates_the_console_shows_nothing() {
-    let (store, ca) = (data("server.pem"), data("ca.crt"));
+    let store = data("server.pem");
+    let ca = data("ca.crt");
     let settings = [
         ("ssl.keystore.location", store.as_str()),
         ("ssl.truststore.location", &ca),

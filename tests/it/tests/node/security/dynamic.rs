@@ -90,7 +90,8 @@ fn alter_configs_rejects_an_invalid_or_incompatible_tls_store() {
 
 #[test]
 fn unauthorized_user_cannot_probe_files_and_inter_broker_stores_must_stay_compatible() {
-    let (store, ca) = (data("server.pem"), data("ca.crt"));
+    let store = data("server.pem");
+    let ca = data("ca.crt");
     let settings = [
         ("ssl.keystore.location", store.as_str()),
         ("ssl.truststore.location", &ca),
@@ -117,7 +118,8 @@ fn an_open_listener_reloads_tls_stores_through_config_providers_but_not_ssl_clie
     let folder = Folder::new("providers");
     let secrets = folder.file("secrets", "store=secret\nalice=alice-secret\nother=other-secret\n");
     let variable = |key: &str| format!("${{file:{}:{key}}}", secrets.display());
-    let (jaas, store) = ("listener.name.external.plain.sasl.jaas.config", data("renewed.pem"));
+    let jaas = "listener.name.external.plain.sasl.jaas.config";
+    let store = data("renewed.pem");
     let old = format!("{PLAIN_MODULE} user_alice=\"old\";");
     let settings =
         [("ssl.keystore.location", store.as_str()), ("sasl.enabled.mechanisms", "PLAIN"), (jaas, &old)];
@@ -134,7 +136,8 @@ fn an_open_listener_reloads_tls_stores_through_config_providers_but_not_ssl_clie
     reject(&node, &[&PROVIDER[..], &[(KEY_STORE, &variable("other"))]].concat(), "the broker's log");
     wait_for_line(&mut node, &["rejected a change of security settings", ":other}", "No such file"]);
 
-    let (p12, password) = (data("server.p12"), variable("store"));
+    let p12 = data("server.p12");
+    let password = variable("store");
     let new = format!("{PLAIN_MODULE} user_alice=\"{}\";", variable("alice"));
     let stores = [
         (KEY_STORE, p12.as_str()),
@@ -174,7 +177,8 @@ fn a_secured_listener_is_added_and_comes_back_with_another_protocol() {
     let map = |protocol: &str| {
         format!("PLAINTEXT:PLAINTEXT,EXTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT,NEW:{protocol}")
     };
-    let (sasl_ssl, store) = (map("SASL_SSL"), data("server.pem"));
+    let sasl_ssl = map("SASL_SSL");
+    let store = data("server.pem");
     let jaas = format!("{PLAIN_MODULE} user_alice=\"alice-secret\";");
     let changes = [
         ("listeners", listeners.as_str()),
@@ -218,13 +222,16 @@ fn a_secured_listener_is_added_and_comes_back_with_another_protocol() {
 
 #[test]
 fn a_failed_listener_opens_once_its_config_provider_file_and_key_store_are_restored() {
-    let (folder, [port]) = (Folder::new("late"), free_ports());
+    let folder = Folder::new("late");
+    let [port] = free_ports();
     let store = folder.join("node.pem");
     let locations = format!("store={}\n", store.display());
     let file = folder.file("locations", &locations);
     std::fs::copy(data("server.pem"), &store).unwrap();
     let mut node = started(super::node("PLAINTEXT", &[]));
-    let (address, external, controller) = (node.address(), node.external(), node.controller());
+    let address = node.address();
+    let external = node.external();
+    let controller = node.controller();
     let listeners = format!(
         "PLAINTEXT://{address},EXTERNAL://{external},CONTROLLER://{controller},NEW://127.0.0.1:{port}"
     );
@@ -251,7 +258,9 @@ fn a_failed_listener_opens_once_its_config_provider_file_and_key_store_are_resto
 
 #[test]
 fn client_certificates_stay_required_when_the_dynamic_stores_do_not_load_at_the_start() {
-    let (folder, own, ca) = (Folder::new("required"), data("server.pem"), data("ca.crt"));
+    let folder = Folder::new("required");
+    let own = data("server.pem");
+    let ca = data("ca.crt");
     let store = folder.join("node.pem");
     let file = folder.file("locations", &format!("store={}\n", store.display()));
     std::fs::copy(&own, &store).unwrap();
@@ -273,7 +282,8 @@ fn client_certificates_stay_required_when_the_dynamic_stores_do_not_load_at_the_
 
 #[test]
 fn a_listener_rejects_clients_while_its_dynamic_client_auth_cannot_apply() {
-    let (own, ca) = (data("server.pem"), data("ca.crt"));
+    let own = data("server.pem");
+    let ca = data("ca.crt");
     let anonymous = format!("security.protocol=SSL\nssl.truststore.location={ca}\n");
     let certified = format!("{anonymous}ssl.keystore.location={}", data("client.pem"));
     for (lost, client) in [("types", &anonymous), ("ca.crt", &certified)] {
@@ -292,7 +302,8 @@ fn a_listener_rejects_clients_while_its_dynamic_client_auth_cannot_apply() {
         assert!(node.stop().success());
         let file = std::fs::read_to_string(node.properties()).unwrap();
         std::fs::write(node.properties(), file.replace("ssl.truststore.location", "#")).unwrap();
-        let (lost, content) = (folder.join(lost), std::fs::read(folder.join(lost)).unwrap());
+        let lost = folder.join(lost);
+        let content = std::fs::read(&lost).unwrap();
         std::fs::remove_file(&lost).unwrap();
         // Puts the test CA into the system trust store, in the role of a public CA.
         node.start_with(|command| _ = command.env("SSL_CERT_FILE", &ca));
@@ -307,7 +318,8 @@ fn a_listener_rejects_clients_while_its_dynamic_client_auth_cannot_apply() {
 
 #[test]
 fn a_listener_that_checks_client_certificates_cannot_lose_its_trust_store() {
-    let (own, ca) = (data("server.pem"), data("ca.crt"));
+    let own = data("server.pem");
+    let ca = data("ca.crt");
     let settings = [
         ("ssl.keystore.location", own.as_str()),
         ("ssl.truststore.location", &ca),

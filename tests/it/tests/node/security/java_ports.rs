@@ -44,7 +44,8 @@ fn request(address: SocketAddr, path: &str, headers: &[(&str, &str)]) -> (u16, S
 fn jmx_call(address: SocketAddr, seed: &str, target: &[u8]) -> Vec<u8> {
     let mut call = std::fs::read(data(&format!("../../../../fuzz/corpus/rmi/seed-{seed}"))).unwrap();
     call[7..29].copy_from_slice(target);
-    let (mut stream, mut reply) = (TcpStream::connect(address).unwrap(), Vec::new());
+    let mut stream = TcpStream::connect(address).unwrap();
+    let mut reply = Vec::new();
     stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     stream.write_all(&[b"JRMI\0\x02\x4b\0\0\0\0\0\0", &call[..]].concat()).unwrap();
     stream.shutdown(std::net::Shutdown::Write).unwrap();

@@ -11,7 +11,8 @@ use super::{PLAIN_MODULE, data, log_so_far, login};
 #[test]
 fn the_coordinator_reports_the_lag_in_partitions_of_other_brokers() {
     let entry = format!("{PLAIN_MODULE} username=node password=one user_node=one user_admin=two;");
-    let (store, trusted) = (data("server.pem"), data("ca.crt"));
+    let store = data("server.pem");
+    let trusted = data("ca.crt");
     let settings = [
         ("listener.security.protocol.map", "PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT"),
         ("ssl.keystore.location", &store),

@@ -46,8 +46,8 @@ fn a_secure_local_cluster_prints_commands_that_work_and_keeps_its_secrets_in_pri
             assert!(arguments.ends_with("/server.properties\0") && !arguments.contains(password));
         }
         eventually("the admin listener is open", || TcpStream::connect(("127.0.0.1", port + 2)).ok());
-        let (ca, url) =
-            (dir.join("ca.pem").display().to_string(), format!("https://localhost:{}/metrics", port + 2));
+        let ca = dir.join("ca.pem").display().to_string();
+        let url = format!("https://localhost:{}/metrics", port + 2);
         assert_eq!(https(&ca, &url, Some(&format!("admin:{password}")), None).unwrap().0, 200);
         assert_eq!(https(&ca, &url, None, None).unwrap().0, 401);
         assert!(

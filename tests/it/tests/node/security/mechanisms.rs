@@ -244,10 +244,12 @@ fn nodes_and_tools_authenticate_with_gssapi_and_with_signed_tokens() {
     else {
         return;
     };
-    let (keys, token) = (format!("file:{DATA}/rsa.json"), format!("file:{DATA}/rsa.jwt"));
+    let keys = format!("file:{DATA}/rsa.json");
+    let token = format!("file:{DATA}/rsa.jwt");
     let options =
         format!("{} -Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={keys},{token}", kdc.java_option());
-    let (kerberos, oauth) = (kdc.jaas("node", "kafka/127.0.0.1"), format!("{MODULE};"));
+    let kerberos = kdc.jaas("node", "kafka/127.0.0.1");
+    let oauth = format!("{MODULE};");
     let settings = [
         ("listener.security.protocol.map", "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT"),
         ("listener.name.plaintext.gssapi.sasl.jaas.config", &kerberos),
@@ -307,11 +309,14 @@ fn gssapi_works_with_bare_tokens_after_handshake_v0() {
         super::node("SASL_PLAINTEXT", &[("listener.name.external.gssapi.sasl.jaas.config", &entry)]);
     start(&mut node, &kdc.java_option());
     node.wait_until_it_serves();
-    let (relay, (sender, served)) = (TcpListener::bind("127.0.0.1:0").unwrap(), channel());
-    let (bootstrap, target) = (relay.local_addr().unwrap(), node.external().to_string());
+    let relay = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (sender, served) = channel();
+    let bootstrap = relay.local_addr().unwrap();
+    let target = node.external().to_string();
     std::thread::spawn(move || {
         for socket in relay.incoming().flatten() {
-            let (node, sender) = (TcpStream::connect(&target).unwrap(), sender.clone());
+            let node = TcpStream::connect(&target).unwrap();
+            let sender = sender.clone();
             std::thread::spawn(move || relay_as_v0(socket, node, &sender));
         }
     });

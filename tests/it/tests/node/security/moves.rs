@@ -54,7 +54,8 @@ fn consume(connection: &mut Connection, index: i32) {
 #[test]
 fn client_connections_move_to_the_shard_of_their_partition_on_every_runtime() {
     let plain = format!("{PLAIN_MODULE} user_alice=\"alice-secret\";");
-    let (store, trust) = (data("server.pem"), data("ca.crt"));
+    let store = data("server.pem");
+    let trust = data("ca.crt");
     let runtimes = ["ring", "epoll", "glommio"];
     for (runtime, protocol) in runtimes.into_iter().flat_map(|it| [(it, "PLAINTEXT"), (it, "SASL_SSL")]) {
         let admin = SocketAddr::from(([127, 0, 0, 1], free_ports::<1>()[0]));

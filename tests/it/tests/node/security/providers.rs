@@ -46,7 +46,9 @@ fn serve(
     mut socket: TcpStream,
     respond: &impl Fn(&str) -> (u16, String),
 ) -> Option<()> {
-    let (mut session, mut request, mut buffer) = (context.accept().unwrap(), Vec::new(), [0; 4096]);
+    let mut session = context.accept().unwrap();
+    let mut request = Vec::new();
+    let mut buffer = [0; 4096];
     session.handshake(&mut socket).ok()?;
     session.drain(|bytes| request.write(bytes).unwrap());
     while !request.ends_with(b"\r\n\r\n") {
@@ -103,7 +105,9 @@ fn lines(settings: &[(&str, &str)]) -> String {
 
 #[test]
 fn secrets_and_config_maps_reach_a_node_its_dynamic_config_and_a_tool() {
-    let (port, folder, mut node) = (mock(resources), Folder::new("pod"), super::node("SSL", &[]));
+    let port = mock(resources);
+    let folder = Folder::new("pod");
+    let mut node = super::node("SSL", &[]);
     let settings = lines(&[
         ("ssl.keystore.key", "${secrets:kafka/node:server.key}"),
         ("ssl.keystore.certificate.chain", "${secrets:node:server.crt}"),
@@ -125,8 +129,8 @@ fn secrets_and_config_maps_reach_a_node_its_dynamic_config_and_a_tool() {
         .unwrap();
     assert!(String::from_utf8_lossy(&done.stdout).contains("rack-7"), "{done:?}");
 
-    let (key, chain) =
-        ("listener.name.external.ssl.keystore.key", "listener.name.external.ssl.keystore.certificate.chain");
+    let key = "listener.name.external.ssl.keystore.key";
+    let chain = "listener.name.external.ssl.keystore.certificate.chain";
     reject(&node, &[(key, "${secrets:absent:client.key}")], "does not exist (HTTP 404)");
     alter(&node, &[(key, "${secrets:node:client.key}"), (chain, "${secrets:node:renewed.crt}")]);
     eventually("the new key is used", || presents(&node, "renewed.crt").then_some(()));
@@ -134,8 +138,10 @@ fn secrets_and_config_maps_reach_a_node_its_dynamic_config_and_a_tool() {
 
 #[test]
 fn a_kubernetes_config_provider_error_gives_its_cause_but_never_the_token() {
-    let (port, folder) = (mock(resources), Folder::new("pod"));
-    let (other_ca, http) = (data("other-ca.crt"), format!("http://127.0.0.1:{port}"));
+    let port = mock(resources);
+    let folder = Folder::new("pod");
+    let other_ca = data("other-ca.crt");
+    let http = format!("http://127.0.0.1:{port}");
     let server_port = format!(":{port}");
     for (path, variable, cause) in [
         ("forbidden", None, "Could not read the Secret forbidden: the service account may not get it"),

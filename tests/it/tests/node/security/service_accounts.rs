@@ -56,7 +56,8 @@ fn cluster(folder: &Folder) -> Cluster {
     ];
     let prefixed = ["plaintext", "controller"]
         .map(|name| of_listener.map(|(key, value)| (format!("listener.name.{name}.{key}"), value)));
-    let (keystore, truststore) = (data("server.pem"), data("ca.crt"));
+    let keystore = data("server.pem");
+    let truststore = data("ca.crt");
     let mut settings = vec![
         ("ssl.keystore.type", "PEM"),
         ("ssl.keystore.location", keystore.as_str()),

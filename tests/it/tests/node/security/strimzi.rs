@@ -85,7 +85,8 @@ fn get(
     key_store: Option<&str>,
     headers: &[(&str, &str)],
 ) -> Result<::tls::http::Response, String> {
-    let (ca, key_store) = (data("ca.crt"), key_store.map(data));
+    let ca = data("ca.crt");
+    let key_store = key_store.map(data);
     let settings = ::tls::Settings::of_client(&|key| match key {
         "ssl.truststore.location" => Some(ca.as_str()),
         "ssl.keystore.location" => key_store.as_deref(),
@@ -157,7 +158,8 @@ fn pod_is_live_while_the_api_server_is_down_or_busy_and_then_starts() {
     pod.wait_for("live");
     assert!(!passes(pod.probes, "ready"));
 
-    let ((failures, next_failure), (arrived, arrivals)) = (channel(), channel());
+    let (failures, next_failure) = channel();
+    let (arrived, arrivals) = channel();
     [CLOSED, 503].into_iter().for_each(|status| failures.send(status).unwrap());
     let is_first_secret = std::cell::Cell::new(true);
     mock_at(pod.api, move |request| {

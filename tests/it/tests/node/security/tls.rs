@@ -32,7 +32,8 @@ fn records_of_every_size_pass_through_tls_on_every_runtime() {
     let lines: Vec<String> =
         sizes.enumerate().map(|(number, size)| format!("{number}{}\n", "x".repeat(size))).collect();
     for (runtime, version) in [("ring", "TLSv1.3"), ("epoll", "TLSv1.2"), ("glommio", "TLSv1.3")] {
-        let (store, small) = (data("server.jks"), "8192");
+        let store = data("server.jks");
+        let small = "8192";
         let settings = [
             ("corelog.runtime", runtime),
             ("ssl.keystore.location", &store),
@@ -58,7 +59,8 @@ fn records_of_every_size_pass_through_tls_on_every_runtime() {
 
 #[test]
 fn a_client_certificate_names_the_user_and_a_failed_handshake_is_logged() {
-    let (store, trusted) = (data("server.pem"), data("ca.crt"));
+    let store = data("server.pem");
+    let trusted = data("ca.crt");
     let settings = [
         ("ssl.keystore.location", store.as_str()),
         ("ssl.truststore.location", &trusted),
@@ -99,8 +101,8 @@ fn key_stores_reload_on_a_file_or_config_change_unless_they_are_invalid() {
     let folder = Folder::new("stores");
     let store = folder.join("node.pem");
     std::fs::copy(data("server.pem"), &store).unwrap();
-    let (location, admin) =
-        (store.display().to_string(), format!("127.0.0.1:{}", it::node::free_ports::<1>()[0]));
+    let location = store.display().to_string();
+    let admin = format!("127.0.0.1:{}", it::node::free_ports::<1>()[0]);
     let mut node = started(super::node(
         "SSL",
         &[("ssl.keystore.location", &location), ("corelog.admin.listener", &admin)],
@@ -142,7 +144,8 @@ fn store_with(certificates: &[&str]) -> String {
 #[test]
 fn a_valid_key_store_is_replaced_only_by_one_that_is_valid_now() {
     const YEAR_S: u64 = 366 * 24 * 3600;
-    let (folder, mut clock) = (Folder::new("stores"), SteppedClock::build());
+    let folder = Folder::new("stores");
+    let mut clock = SteppedClock::build();
     let store = folder.file("node.pem", &store_with(&["renewed.crt"])).display().to_string();
     let mut node = super::node("SSL", &[("ssl.keystore.location", &store)]);
     clock.start(&mut node);
@@ -197,7 +200,8 @@ fn an_expired_copy_of_a_trusted_ca_leaves_a_chain_valid() {
 #[test]
 fn requests_split_into_one_byte_tls_records_are_all_served() {
     const COUNT: usize = 2_000;
-    let (store, ca) = (data("server.pem"), data("ca.crt"));
+    let store = data("server.pem");
+    let ca = data("ca.crt");
     let node = started(super::node("SSL", &[("ssl.keystore.location", &store)]));
     let settings =
         ::tls::Settings::of_client(&|key| (key == "ssl.truststore.location").then_some(ca.as_str()));
@@ -213,7 +217,8 @@ fn requests_split_into_one_byte_tls_records_are_all_served() {
     session.flush(&mut wire).unwrap();
     let mut sender = socket.try_clone().unwrap();
     let sending = std::thread::spawn(move || sender.write_all(&wire));
-    let (mut received, mut buffer) = (Vec::new(), vec![0; 1 << 16]);
+    let mut received = Vec::new();
+    let mut buffer = vec![0; 1 << 16];
     let response_size = |bytes: &[u8]| bytes.first_chunk().map(|size| 4 + u32::from_be_bytes(*size) as usize);
     while response_size(&received).is_none_or(|size| received.len() < size * COUNT) {
         let size = socket.read(&mut buffer).unwrap();

@@ -6,10 +6,8 @@ use super::{PLAIN_MODULE, SCRAM_MODULE, login};
 
 #[test]
 fn a_delegation_token_authenticates_as_its_owner_across_a_restart_until_it_is_expired() {
-    let (plain, scram) = (
-        format!("{PLAIN_MODULE} username=node password=n user_node=n user_alice=a user_bob=b;"),
-        format!("{SCRAM_MODULE};"),
-    );
+    let plain = format!("{PLAIN_MODULE} username=node password=n user_node=n user_alice=a user_bob=b;");
+    let scram = format!("{SCRAM_MODULE};");
     let settings = [
         ("listener.security.protocol.map", "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT"),
         ("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-512"),
@@ -39,12 +37,14 @@ fn a_delegation_token_authenticates_as_its_owner_across_a_restart_until_it_is_ex
     }
     run(&cluster, &node, "acls --add --allow-principal User:alice --operation Describe --topic hers")
         .unwrap();
-    let (alice, bob) = (login("PLAIN", "alice", "a"), login("PLAIN", "bob", "b"));
+    let alice = login("PLAIN", "alice", "a");
+    let bob = login("PLAIN", "bob", "b");
 
     let create = "delegation-tokens --create --max-life-time-period -1 --renewer-principal User:carol";
     let created = run(&cluster, &alice, create).unwrap();
     let row: Vec<&str> = created.lines().last().unwrap().split_whitespace().collect();
-    let (id, hmac) = (row[0], row[1]);
+    let id = row[0];
+    let hmac = row[1];
     assert_eq!(row[2..5], ["User:alice", "User:alice", "[User:carol]"]);
     assert!(
         created.contains(&format!("Created delegation token with tokenId : {id}\n\nTOKENID ")),

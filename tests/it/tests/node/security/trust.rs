@@ -24,7 +24,8 @@ fn node(settings: &[(&str, &str)]) -> Node {
 /// Returns whether each of `CLIENTS` is served.
 fn served(node: &Node) -> [bool; 2] {
     CLIENTS.map(|store| {
-        let (ca, store) = (data("ca.crt"), data(store));
+        let ca = data("ca.crt");
+        let store = data(store);
         let properties = format!(
             "security.protocol=SSL\nssl.truststore.location={ca}\n\
              ssl.keystore.location={store}\nssl.keystore.password=secret"

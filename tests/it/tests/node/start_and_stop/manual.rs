@@ -169,7 +169,8 @@ impl Reader {
         for (from, to) in &self.replacements {
             text = text.replace(from, to);
         }
-        let (mut all, mut output) = (String::new(), String::new());
+        let mut all = String::new();
+        let mut output = String::new();
         for block in text.split("```").skip(1).step_by(2) {
             match block.split_once('\n').expect("a fenced block") {
                 ("sh", commands) => {

@@ -129,7 +129,8 @@ fn migrate_check_writes_a_workload_that_bench_runs() {
     let (mut node, admin) = Node::with_admin("migrate", &[]);
     node.tool("topics --create --topic orders --partitions 3");
     node.wait_for_leaders("orders", 3);
-    let (server, file) = (node.address(), node.folder().join("observed.yaml"));
+    let server = node.address();
+    let file = node.folder().join("observed.yaml");
     let check =
         format!("migrate check --bootstrap-server {server} --workload {} --workload-seconds", file.display());
     assert!(corelog(&format!("{check} 1")).unwrap_err().contains("no record was produced") && !file.exists());

@@ -371,7 +371,9 @@ fn the_stop_script_finds_a_node_whose_executable_was_replaced() {
         std::fs::write(&file, text.replace("=1@", &format!("={node_id}@"))).expect("writable");
     }
     let at = |name: &str| node.folder().join(name);
-    let (old, new, called) = (at("old"), at("new"), at("corelog"));
+    let old = at("old");
+    let new = at("new");
+    let called = at("corelog");
     let link = |file: &Path| std::os::unix::fs::symlink(file, &called).expect("writable");
     let upgrades: [&dyn Fn(); 3] = [
         &|| std::fs::rename(&new, &called).expect("writable"),

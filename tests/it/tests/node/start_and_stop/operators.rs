@@ -65,7 +65,8 @@ impl Drop for Daemon {
 #[test]
 fn the_start_script_writes_server_log_and_the_lines_that_scripts_wait_for() {
     let node = Node::format("script", &[]);
-    let (logs, out) = (node.folder().join("my logs"), node.folder().join("stdout"));
+    let logs = node.folder().join("my logs");
+    let out = node.folder().join("stdout");
     let mut command = script(node.folder());
     command.arg(node.properties()).env("LOG_DIR", &logs);
     let _process =

@@ -138,8 +138,8 @@ impl Audit {
             && hosts[number].disk.faults_met() == 0;
         let (turn_at, time) = &mut self.quorum.deposed[number];
         // A node without a turn for a second is frozen.
-        (*time, *turn_at) =
-            (if is_deposed { *time + (self.now - *turn_at).min(1_000 * MS) } else { 0 }, self.now);
+        *time = if is_deposed { *time + (self.now - *turn_at).min(1_000 * MS) } else { 0 };
+        *turn_at = self.now;
         assert!(*time < DEPOSED_MS_MAX * MS, "L2 a leader without a majority does not resign: node {number}");
         if before == Some(now) {
             return;

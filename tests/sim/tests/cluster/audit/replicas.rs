@@ -82,7 +82,8 @@ pub struct Known {
 
 impl Known {
     pub fn forget(&mut self, number: usize) {
-        (self.replicas[number], self.compared[number]) = (None, 0);
+        self.replicas[number] = None;
+        self.compared[number] = 0;
     }
 
     /// Checks a truncation to `end`: the leader must have a different record there, or none.
@@ -146,8 +147,10 @@ impl Known {
 
 impl Replica {
     fn of(Partition { role, log, isr, .. }: &Partition) -> Self {
-        let (start, lso, hw, leo) =
-            (log.log_start(), log.last_stable_offset(), log.high_watermark(), log.end());
+        let start = log.log_start();
+        let lso = log.last_stable_offset();
+        let hw = log.high_watermark();
+        let leo = log.end();
         let proposed = bits(isr.pending().iter().flat_map(|it| &it.members).map(|(id, _)| id));
         Self {
             role: *role,
@@ -217,7 +220,8 @@ impl Audit {
     /// leader is ever ahead of the ledger.
     pub fn before_image(&mut self, files: Files<'_>, number: usize, shard: &Shard, image: &Image) {
         for partition in shard.partitions().open() {
-            let (now, key) = (Replica::of(partition), partition.key);
+            let now = Replica::of(partition);
+            let key = partition.key;
             let next = image.partition(key.topic, key.partition);
             let stays = next.is_some_and(|next| next.replicas.contains(&BrokerId(number as i32)));
             if !stays && self.has_ledger(&partition.topic) && now.hw > self.committed_end(key) {
@@ -240,7 +244,8 @@ impl Audit {
             shard.partitions().open().filter(move |it| (&*it.topic == TRANSACTION_TOPIC) == is_state)
         };
         for partition in of(true).chain(of(false)) {
-            let (now, key) = (Replica::of(partition), partition.key);
+            let now = Replica::of(partition);
+            let key = partition.key;
             let has_ledger = self.has_ledger(&partition.topic);
             let known = self.partitions.entry(key).or_default();
             known.reached[number] = known.reached[number].max(now.leo);
@@ -312,7 +317,8 @@ impl Audit {
         before: Option<Replica>,
         at: std::fmt::Arguments<'_>,
     ) {
-        let (now, Partition { key, log, isr, .. }) = (Replica::of(partition), partition);
+        let now = Replica::of(partition);
+        let Partition { key, log, isr, .. } = partition;
         self.cues.extend(before.is_none().then_some((Cue::Leads, number)));
         let before = before.unwrap_or(now);
         self.cues.extend((before.hw < now.hw && now.hw < now.leo).then_some((Cue::Commits, number)));
@@ -357,14 +363,16 @@ impl Audit {
         at: std::fmt::Arguments<'_>,
     ) -> bool {
         let known = self.partitions.entry(partition.key).or_default();
-        let (now, is_compacted) = (Replica::of(partition), is_internal(&partition.topic));
+        let now = Replica::of(partition);
+        let is_compacted = is_internal(&partition.topic);
         if &*partition.topic == SHARE_STATE_TOPIC && now.start > known.deleted {
             known.deleted = now.start;
             *self.marks.entry("share state is pruned").or_default() += 1;
         }
         assert!(now.start <= known.deleted || is_compacted, "S9 records are deleted unasked: {at}");
         let start = now.local_start.max(known.rotten_end[number]);
-        let (mut next, mut has_grown) = (known.compared[number].min(now.hw).max(start), false);
+        let mut next = known.compared[number].min(now.hw).max(start);
+        let mut has_grown = false;
         // The batches after a hole that is yet to be passed are compared once it is repaired.
         let hole = partition.log.holes().iter().find(|hole| hole.end.0 > next);
         for entry in files.read(partition, next, now.hw, hole) {
@@ -444,7 +452,9 @@ impl Audit {
     /// Checks the ISR and ELR of every partition after a metadata change.
     pub(super) fn changes(&mut self, hosts: &[Host], delta: &Delta) {
         for broker in delta.brokers.iter().filter_map(|change| change.after.as_ref()) {
-            let (id, epoch, is_active) = (broker.id, broker.epoch, broker.is_active());
+            let id = broker.id;
+            let epoch = broker.epoch;
+            let is_active = broker.is_active();
             self.log(format_args!("broker {id} in {epoch} fenced: {}, active: {is_active}", broker.fenced));
         }
         for (topic, change) in
@@ -520,7 +530,8 @@ impl Audit {
             let replicas = state.replicas.iter().filter_map(|id| replica_on(&hosts[id.0 as usize], key));
             let offloaded =
                 replicas.filter(|it| it.log.config().tiering.is_some()).map(|it| it.log.local_start().0);
-            let (offloaded_end, mut first) = (offloaded.max().unwrap_or(0), None);
+            let offloaded_end = offloaded.max().unwrap_or(0);
+            let mut first = None;
             for id in &state.replicas {
                 let host = &hosts[id.0 as usize];
                 let Some(replica) = replica_on(host, key) else { continue };
@@ -528,7 +539,8 @@ impl Audit {
                 let at = format_args!("{}-{partition} on node {id}", topic.name);
                 if !self.has_ledger(&topic.name) && !replica.log.config().has_gaps {
                     let known = &self.partitions[&key];
-                    let (mut entries, mut next) = (Vec::new(), start.max(offloaded_end));
+                    let mut entries = Vec::new();
+                    let mut next = start.max(offloaded_end);
                     for &(from, end) in
                         known.holes.iter().filter(|_| known.has_led_with_hole).chain(&[(hw, hw)])
                     {

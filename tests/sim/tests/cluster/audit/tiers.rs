@@ -21,8 +21,9 @@ const RETENTION_SLACK_BYTES: i64 = 3_000;
 impl Audit {
     /// Checks that at least `retention.bytes` remain after a replica's log start offset has advanced.
     pub(super) fn check_retention(&mut self, partition: &Partition, at: std::fmt::Arguments<'_>) {
-        let (key, start, limit) =
-            (partition.key, partition.log.log_start().0, partition.log.config().retention_bytes);
+        let key = partition.key;
+        let start = partition.log.log_start().0;
+        let limit = partition.log.config().retention_bytes;
         if limit >= 0 && start > self.deletes(key, 0) {
             let committed_from =
                 |from| self.entries_from(key, from).map(|entry| i64::from(entry.size)).sum::<i64>();
@@ -42,7 +43,8 @@ impl Audit {
     /// Checks that the remote store has every committed batch from `from` to a replica's local log start
     /// offset, and that the replica's leader epoch cache covers them.
     pub(super) fn check_offloaded(&mut self, partition: &Partition, from: i64, at: std::fmt::Arguments<'_>) {
-        let (key, log) = (partition.key, &partition.log);
+        let key = partition.key;
+        let log = &partition.log;
         let from = from.max(log.log_start().0).max(self.deletes(key, 0));
         let end = log.local_start().0;
         if from >= end {
@@ -114,7 +116,8 @@ impl Audit {
 
     /// The reason why the tiered partitions have not converged, if any.
     pub fn why_tiers_unconverged(&self, hosts: &[Host]) -> Option<String> {
-        let (bucket, mut listed) = (self.store.bucket(), BTreeSet::<Uuid>::new());
+        let bucket = self.store.bucket();
+        let mut listed = BTreeSet::<Uuid>::new();
         for (topic, index, state) in self.image.partitions() {
             let key = PartitionKey { topic: topic.id, partition: index };
             for id in &state.replicas {
@@ -209,7 +212,8 @@ fn key_of(segment: &StoredSegment) -> PartitionKey {
 
 /// Whether the host has a directory of the segment's partition whose name ends with `suffix`.
 fn has_dir(host: &Host, segment: &StoredSegment, suffix: &str) -> bool {
-    let (name, id) = (format!("/{}-{}", segment.topic, segment.partition), segment.topic_id.to_string());
+    let name = format!("/{}-{}", segment.topic, segment.partition);
+    let id = segment.topic_id.to_string();
     let end = format!("{suffix}/partition.metadata");
     host.disk.files().iter().any(|(path, bytes)| {
         let path = path.to_string_lossy();

@@ -75,8 +75,8 @@ impl Transactions {
     }
 
     fn step(&mut self, id: &str, coordinator_epoch: i32, value: &TransactionLogValue<'_>) {
-        let (state, producer) =
-            (STATES[value.transaction_status as usize], (value.producer_id, value.producer_epoch));
+        let state = STATES[value.transaction_status as usize];
+        let producer = (value.producer_id, value.producer_epoch);
         let (was, earlier) =
             self.states.insert(id.to_owned(), (state, producer)).unwrap_or(("", (producer.0, -1)));
         // No run is long enough to exhaust the epochs of a producer id.

@@ -100,7 +100,8 @@ impl Audit {
         for (topic, entry) in
             response.responses.iter().flat_map(|it| it.partitions.iter().map(move |row| (it, row)))
         {
-            let (key, records) = (key_of(topic.topic_id, entry.partition_index), entry.records.as_deref());
+            let key = key_of(topic.topic_id, entry.partition_index);
+            let records = entry.records.as_deref();
             size += records.map_or(0, <[u8]>::len);
             if is_pipelined {
                 let is_plain = entry.error_code == 0 && entry.diverging_epoch.epoch < 0 && entry.hole_end < 0;

@@ -226,7 +226,9 @@ impl Client {
     async fn change_voters(&mut self) {
         let keys: Vec<_> = self.world().cluster.plan.voters.iter().map(|voter| voter.key).collect();
         let key = pick(&mut self.rng, &keys);
-        let (cluster_id, voter_id, voter_directory_id) = (Some(CLUSTER.into()), key.id.0, key.directory);
+        let cluster_id = Some(CLUSTER.into());
+        let voter_id = key.id.0;
+        let voter_directory_id = key.directory;
         if self.rng.one_in(3) {
             return self
                 .send_to_any_broker(0, &RemoveRaftVoterRequest { cluster_id, voter_id, voter_directory_id })

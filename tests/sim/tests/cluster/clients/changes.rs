@@ -171,7 +171,8 @@ impl Client {
     }
 
     async fn use_partition(&mut self, witness: Witness, name: &str, id: Uuid, index: i32) -> Option<()> {
-        let (broker, partition) = (witness.broker, PartitionIndex(index));
+        let broker = witness.broker;
+        let partition = PartitionIndex(index);
         let is_first_leader =
             |it: &metadata::topics::Partition| it.leader.0 == broker && it.leader_epoch.0 == 0;
         if !self.world().cluster.audit.image.partition(id, partition).is_some_and(|it| is_first_leader(it)) {
@@ -274,8 +275,9 @@ impl Client {
     }
 
     async fn change_config(&mut self, witness: Witness, subject: &Subject) -> Option<()> {
-        let (name, key, value) =
-            (subject.name.as_str(), "retention.ms", (9_000_000 + subject.value).to_string());
+        let name = subject.name.as_str();
+        let key = "retention.ms";
+        let value = (9_000_000 + subject.value).to_string();
         let configs = vec![AlterableConfig {
             name: key.into(),
             config_operation: 0,
@@ -338,7 +340,8 @@ impl Client {
     }
 
     async fn change_quota(&mut self, witness: Witness, subject: &Subject) -> Option<()> {
-        let (name, value) = (subject.name.as_str(), f64::from(1_000 + subject.value));
+        let name = subject.name.as_str();
+        let value = f64::from(1_000 + subject.value);
         let entity = vec![EntityData { entity_type: "user".into(), entity_name: Some(name.into()) }];
         let ops = vec![OpData { key: "producer_byte_rate".into(), value, remove: false }];
         let entries = vec![RequestEntryData { entity, ops }];
@@ -353,7 +356,8 @@ impl Client {
     }
 
     async fn change_user(&mut self, witness: Witness, subject: &Subject) -> Option<()> {
-        let (name, iterations) = (subject.name.as_str(), 4_096 + subject.value);
+        let name = subject.name.as_str();
+        let iterations = 4_096 + subject.value;
         let upsertion = ScramCredentialUpsertion {
             name: name.into(),
             mechanism: 1,

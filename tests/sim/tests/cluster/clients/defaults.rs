@@ -23,7 +23,8 @@ const DEFAULTS: [(&str, &str); 6] = [
 impl Client {
     pub(super) async fn change_defaults(&mut self) {
         while self.goes_on() {
-            let (default, for_ms) = (pick(&mut self.rng, &DEFAULTS), below_any(&mut self.rng, &[100, 5_000]));
+            let default = pick(&mut self.rng, &DEFAULTS);
+            let for_ms = below_any(&mut self.rng, &[100, 5_000]);
             let broker = self.rng.one_in(3).then(|| self.any_broker());
             self.hold_default(broker, default, for_ms).await;
             self.pause(300).await;

@@ -16,10 +16,12 @@ impl Client {
         let mut disturbed_at = 0;
         loop {
             let broker = self.coordinator(0, GROUP).await;
-            let (led_in, found_at) = (self.coordinates_in(broker), self.now());
+            let led_in = self.coordinates_in(broker);
+            let found_at = self.now();
             loop {
                 let event = self.next_event(self.now() + 1_000 * MS).await;
-                let (now, goes_on) = (self.now(), self.goes_on());
+                let now = self.now();
+                let goes_on = self.goes_on();
                 let may_be_stale = led_in.is_none() || led_in != self.coordinates_in(broker);
                 let mut world = self.world.borrow_mut();
                 let (cx, expected, members) = &mut world.cx(self.me, broker);
@@ -64,10 +66,12 @@ impl Client {
 
     /// Checks that no committed offset is lost.
     pub async fn check_group_offsets(&mut self) {
-        let (requested_at, request) = (self.now(), fetch_all());
+        let requested_at = self.now();
+        let request = fetch_all();
         let result = self
             .insist((0, GROUP), 9, &request, true, |it| (it.groups[0].error_code, offsets_of(&it.groups[0])));
-        let (result, now) = (result.await.expect("offsets are told"), self.now());
+        let result = result.await.expect("offsets are told");
+        let now = self.now();
         let expected = &mut self.world().expected;
         expected.may_be_stale = false;
         result.into_iter().for_each(|(part, offset)| expected.finds(part, offset, (requested_at, now)));

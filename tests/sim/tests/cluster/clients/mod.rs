@@ -244,14 +244,16 @@ impl Client {
 
     /// Waits after an error, and invalidates cached metadata.
     async fn back_off(&mut self) {
-        (self.is_stale, self.coordinators) = (true, [None; 2]);
+        self.is_stale = true;
+        self.coordinators = [None; 2];
         let is_rough = self.world().cluster.plan.profile == FaultProfile::Rough;
         self.sleep(if is_rough { 400 } else { 2_000 }).await;
     }
 
     fn send<'m, Q: Request<'m>>(&mut self, broker: i32, version: i16, request: &Q) {
         let mut world = self.world.borrow_mut();
-        let (link, (cx, ..)) = (&mut self.links[broker as usize], &mut world.cx(self.me, broker));
+        let link = &mut self.links[broker as usize];
+        let (cx, ..) = &mut world.cx(self.me, broker);
         if link.connect_to(cx, Destination::Broker) {
             link.send(cx, version, request, 0, Some(()));
         }
@@ -290,8 +292,8 @@ impl Client {
     /// The route to a partition, if it has a leader. Metadata with an older epoch is ignored (KIP-320).
     async fn route(&mut self, topic: &'static str, partition: i32) -> Option<Route> {
         if std::mem::take(&mut self.is_stale) {
-            let (broker, request) =
-                (self.any_broker(), MetadataRequest { topics: None, ..Default::default() });
+            let broker = self.any_broker();
+            let request = MetadataRequest { topics: None, ..Default::default() };
             self.request(broker, 12, &request, |client, response| {
                 for name in [KEPT, TRIMMED, LOOSE, DEAD_LETTERS] {
                     let Some(result) =
@@ -304,8 +306,9 @@ impl Client {
                             topic: result.topic_id,
                             partition: PartitionIndex(row.partition_index),
                         };
-                        let (leader, epoch, replicas) =
-                            (row.leader_id, row.leader_epoch, row.replica_nodes.clone());
+                        let leader = row.leader_id;
+                        let epoch = row.leader_epoch;
+                        let replicas = row.replica_nodes.clone();
                         let place = (name, row.partition_index);
                         if client.routes.get(&place).is_none_or(|old| old.key != key || old.epoch <= epoch) {
                             client.routes.insert(place, Route { key, leader, epoch, replicas });

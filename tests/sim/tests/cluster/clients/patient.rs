@@ -45,7 +45,8 @@ impl Client {
     /// Produces to all partitions of [`KEPT`] with `acks=all`, over one connection to each broker, without a
     /// limit on the requests in flight. It retries after an error or a disconnect.
     pub async fn produce_without_idempotence(mut self) {
-        let (mut producer, mut due_at) = (PlainProducer::default(), self.now());
+        let mut producer = PlainProducer::default();
+        let mut due_at = self.now();
         let mut partitions = (0..partitions_of(KEPT)).cycle();
         while self.goes_on()
             || !producer.queued.is_empty()
@@ -55,7 +56,8 @@ impl Client {
                 due_at += RECORD_INTERVAL_MS * MS;
                 if let Some(partition) = partitions.next().filter(|_| self.goes_on()) {
                     let notes = &mut self.world().notes;
-                    let (value, index) = (notes.next_value(), partition as u32);
+                    let value = notes.next_value();
+                    let index = partition as u32;
                     let write =
                         Event::Write { value, partition: index, producer: self.number(), transaction: None };
                     notes.events.push(write);
@@ -157,7 +159,8 @@ impl Client {
     /// error, disconnects or names another.
     pub async fn read_in_rack(mut self, partition: i32, rack: String) {
         self.timeout_ms = REQUEST_TIMEOUT_MS;
-        let (mut next, mut preferred) = (Offset::ZERO, None);
+        let mut next = Offset::ZERO;
+        let mut preferred = None;
         while self.goes_on() {
             let Some(route) = self.route(KEPT, partition).await else {
                 self.back_off().await;

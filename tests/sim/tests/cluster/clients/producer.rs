@@ -76,7 +76,8 @@ impl Client {
 
     /// Produces to a partition of [`KEPT`] until the workload ends. Returns the longest write in ms.
     pub async fn time_writes(&mut self, partition: i32) -> u64 {
-        let (mut writer, mut longest) = (Writer::new(KEPT, (self.producer_id().await, 0), 12), 0);
+        let mut writer = Writer::new(KEPT, (self.producer_id().await, 0), 12);
+        let mut longest = 0;
         while self.goes_on() {
             let began = self.now();
             assert_eq!(
@@ -188,8 +189,8 @@ impl Client {
     fn batch(&mut self, writer: &mut Writer, partition: i32) -> Batch {
         let mut world = self.world.borrow_mut();
         let values: Vec<Value> = (0..=self.rng.below(3)).map(|_| world.notes.next_value()).collect();
-        let (producer, transaction) =
-            (self.me as u32, writer.transaction.as_ref().map(|(_, number)| *number));
+        let producer = self.me as u32;
+        let transaction = writer.transaction.as_ref().map(|(_, number)| *number);
         if writer.topic == KEPT {
             let write = |value: &Value| Event::Write {
                 value: *value,
@@ -219,7 +220,8 @@ impl Client {
         route: &Route,
         batches: &mut VecDeque<Batch>,
     ) -> Result<(), ErrorCode> {
-        let (topic, key) = (writer.topic, route.key);
+        let topic = writer.topic;
+        let key = route.key;
         let committed_end = self.world().cluster.audit.committed_end(key);
         for batch in batches.iter() {
             let records =
@@ -242,7 +244,8 @@ impl Client {
             let response =
                 ProduceResponse::decode(&mut Reader::new(&body), writer.version).expect("a sound answer");
             let row = &response.responses[0].partition_responses[0];
-            let (error, base) = (code(row.error_code), row.base_offset);
+            let error = code(row.error_code);
+            let base = row.base_offset;
             let at = format_args!(
                 "{topic}-{} at {} as {}/{}: {error:?} {base}",
                 key.partition, route.leader, writer.id, writer.epoch

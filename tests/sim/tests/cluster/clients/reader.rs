@@ -36,7 +36,8 @@ impl Client {
     /// Reads every record that the history covers.
     pub async fn drain(&mut self) {
         for partition in 0..partitions_of(KEPT) {
-            let (mut next, mut records) = (Offset::ZERO, Vec::new());
+            let mut next = Offset::ZERO;
+            let mut records = Vec::new();
             let end = |client: &Self| {
                 let route = client.routes.get(&(KEPT, partition));
                 route.map_or(i64::MAX, |route| client.world().cluster.audit.committed_end(route.key))
@@ -88,7 +89,8 @@ impl Client {
         row: &PartitionData<'_>,
         next: &mut Offset,
     ) -> Option<Vec<(i64, Value)>> {
-        let (error, from) = (code(row.error_code), next.0);
+        let error = code(row.error_code);
+        let from = next.0;
         let at = format_args!(
             "{topic}-{} from {from} at {broker} in {}: {error:?}",
             route.key.partition, route.epoch

@@ -65,7 +65,8 @@ impl Client {
 
     /// Consumes until this member is assigned all partitions and none has lag.
     pub async fn drain_share_group(mut self) {
-        let (mut member, count) = (Member { is_draining: true, ..Member::default() }, partitions_of(KEPT));
+        let mut member = Member { is_draining: true, ..Member::default() };
+        let count = partitions_of(KEPT);
         loop {
             self.heartbeat(&mut member).await;
             let mut is_done = member.assignment.len() == count as usize;
@@ -278,7 +279,8 @@ impl Client {
             ),
         };
         session.epoch += 1;
-        let (member, at_ms) = (session.number, self.world().now_ms());
+        let member = session.number;
+        let at_ms = self.world().now_ms();
         let starts: BTreeMap<i32, i64> = self.world().share.starts.clone();
         self.world().share.events.push(Event::Fetch { member, at_ms });
         let epochs =
@@ -318,7 +320,8 @@ impl Client {
             "has acknowledged in {KEPT}-{partition}, session {}: {error:?}",
             session.number
         ));
-        let (member, at_ms) = (session.number, self.world().now_ms());
+        let member = session.number;
+        let at_ms = self.world().now_ms();
         if error == ErrorCode::InvalidRecordState {
             self.mark("a lock has expired");
         }
@@ -339,14 +342,16 @@ impl Client {
     }
 
     fn on_acquired(&mut self, session: &mut Session, row: &fetch::PartitionData<'_>, epoch: Option<i32>) {
-        let (index, error) = (row.partition_index, code(row.error_code));
+        let index = row.partition_index;
+        let error = code(row.error_code);
         self.log(format_args!(
             "acquires in {KEPT}-{index} at {}, session {}: {error:?} {:?}",
             session.broker, session.number, row.acquired_records
         ));
         self.is_stale |= !error.is_none();
         let world = &mut *self.world();
-        let (key, at_ms) = (world.kept(index), world.now_ms());
+        let key = world.kept(index);
+        let at_ms = world.now_ms();
         let leader_epoch = epoch.unwrap_or(-(world.share.events.len() as i32));
         let limit = world.cluster.plan.share_group.map(|group| group.delivery_count_max);
         let bytes = &*row.records;
@@ -360,10 +365,11 @@ impl Client {
                     batch.is_some() && batch == committed,
                     "Q2 an acquired record is not served as committed: {KEPT}-{index} at {offset}"
                 );
-                let (record, is_marker) =
-                    ((index as u32, offset), batch.is_some_and(|batch| batch.is_control));
+                let record = (index as u32, offset);
+                let is_marker = batch.is_some_and(|batch| batch.is_control);
                 session.held.insert(record, is_marker);
-                let (member, delivery_count) = (session.number, range.delivery_count);
+                let member = session.number;
+                let delivery_count = range.delivery_count;
                 world.share.events.push(Event::Acquired {
                     member,
                     record,

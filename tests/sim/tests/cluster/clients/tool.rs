@@ -64,7 +64,9 @@ impl Tool {
 
     /// A new process, which may bootstrap from another broker.
     pub fn restart(&mut self) {
-        (self.client, self.writes_left, self.broker) = (self.simulation.attach(), None, None);
+        self.client = self.simulation.attach();
+        self.writes_left = None;
+        self.broker = None;
     }
 
     fn call<'m, Q: Request<'m>, T>(
@@ -139,7 +141,8 @@ impl Admin for Tool {
                     isr: row.isr_nodes,
                 }));
                 partitions.sort_by_key(|partition| partition.index);
-                let (name, id) = (topic.name.unwrap_or_default().into_owned(), topic.topic_id);
+                let name = topic.name.unwrap_or_default().into_owned();
+                let id = topic.topic_id;
                 topics.push(Topic {
                     name,
                     id,
@@ -170,8 +173,9 @@ impl Admin for Tool {
                 let mut all = BTreeMap::new();
                 for topic in response.topics {
                     for row in topic.partitions {
-                        let (replicas, adding, removing) =
-                            (row.replicas, row.adding_replicas, row.removing_replicas);
+                        let replicas = row.replicas;
+                        let adding = row.adding_replicas;
+                        let removing = row.removing_replicas;
                         all.insert(
                             (topic.name.to_string(), row.partition_index),
                             Reassignment { replicas, adding, removing },
@@ -211,7 +215,8 @@ impl Admin for Tool {
         resource: Resource,
         name: &str,
     ) -> Result<BTreeMap<String, Option<String>>, Exception> {
-        let (resource_type, resource_name) = (resource as i8, name.into());
+        let resource_type = resource as i8;
+        let resource_name = name.into();
         let resources =
             vec![DescribeConfigsResource { resource_type, resource_name, configuration_keys: None }];
         let request = DescribeConfigsRequest { resources, ..Default::default() };

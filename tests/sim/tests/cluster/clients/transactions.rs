@@ -122,7 +122,9 @@ impl Client {
         writer: &Writer,
         number: u32,
     ) -> Option<()> {
-        let (group, producer_id, producer_epoch) = (format!("g{}", self.me), writer.id, writer.epoch);
+        let group = format!("g{}", self.me);
+        let producer_id = writer.id;
+        let producer_epoch = writer.epoch;
         let is_second = protocol == Protocol::Second;
         if !is_second {
             let request = AddOffsetsToTxnRequest {
@@ -197,8 +199,10 @@ impl Client {
     /// Checks that each client's group has the offset of its last committed transaction.
     pub async fn check_transactional_offsets(&mut self) {
         for client in 0..self.me as u32 {
-            let (group, mut request) = (format!("g{client}"), fetch_all());
-            (request.groups[0].group_id, request.require_stable) = (group.clone().into(), true);
+            let group = format!("g{client}");
+            let mut request = fetch_all();
+            request.groups[0].group_id = group.clone().into();
+            request.require_stable = true;
             self.coordinators = [None; 2];
             let result = self.insist((0, &group), 9, &request, true, |response| {
                 let row = response.groups[0]

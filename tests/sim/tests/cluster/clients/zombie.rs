@@ -27,7 +27,8 @@ type Identity = (String, i32);
 
 impl Client {
     pub(super) async fn haunt(&mut self) {
-        let (mut last, mut has_committed): (Option<Identity>, _) = (None, false);
+        let mut last: Option<Identity> = None;
+        let mut has_committed = false;
         while self.goes_on() {
             let broker = self.coordinator(0, GROUP).await;
             // A join with the member id starts a new generation. A join without it replaces the static

@@ -91,14 +91,17 @@ fn change_header(
     const PLACES: [usize; 10] = [5, 6, 7, 7, 7, 9, 10, 11, 16, 26];
     let batches: Vec<_> = Batches::new(bytes).map_while(Result::ok).collect();
     let mut end = names::offset_of(path.file_name()?.to_str()?, names::LOG)?;
-    let (mut starts, mut start, mut is_dense) = (Vec::new(), 0, true);
+    let mut starts = Vec::new();
+    let mut start = 0;
+    let mut is_dense = true;
     for pair in batches.windows(2) {
         let follows = pair[0].base_offset() == end;
         end = pair[0].next_offset();
         if is_dense && follows && pair[1].base_offset() == end {
             starts.push(start);
         }
-        (start, is_dense) = (start + pair[0].total_len(), follows);
+        start = start + pair[0].total_len();
+        is_dense = follows;
     }
     let start = starts.get(rng.below(starts.len().max(1) as u64) as usize)?;
     let at = start + PLACES[rng.below(PLACES.len() as u64) as usize];
@@ -225,7 +228,7 @@ fn check(topic: &Topic, moment: &Moment, touched: &BTreeSet<i64>, rig: &mut Rig,
 fn recovery_point(moment: &Moment, path: &Path, topic: &str) -> i64 {
     let log_dir = path.ancestors().nth(2).expect("a segment is in a log dir");
     let text = moment.disk.read_all(&log_dir.join(Checkpoint::RecoveryPoint.file_name()), u64::MAX);
-    let (text, prefix) =
-        (String::from_utf8(text.unwrap_or_default()).expect("it is text"), format!("{topic} 0 "));
+    let text = String::from_utf8(text.unwrap_or_default()).expect("it is text");
+    let prefix = format!("{topic} 0 ");
     text.lines().find_map(|line| line.strip_prefix(&prefix)?.parse().ok()).unwrap_or(0)
 }

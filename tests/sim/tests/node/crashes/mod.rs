@@ -62,7 +62,8 @@ fn any(rng: &mut Rng) -> Crash {
 
 /// Crashes at `moment` and recovers, and also crashes during that recovery.
 fn crash(simulation: &Simulation, moment: &Moment, rng: &mut Rng) {
-    let (first, second) = (any(rng), any(rng));
+    let first = any(rng);
+    let second = any(rng);
     if std::env::var_os("SIM_LOG").is_some() {
         eprintln!("{first:?} at {} within {}", moment.operation, moment.path.display());
     }

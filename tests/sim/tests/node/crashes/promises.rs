@@ -93,7 +93,8 @@ fn check_keys(topic: &Topic, moment: &Moment, required: &BTreeSet<i64>, seen: &S
 
 /// Checks that retention or DeleteRecords explains the log start offset.
 pub fn check_start(topic: &Topic, moment: &Moment, seen: &Seen) {
-    let (name, start) = (topic.name, seen.start);
+    let name = topic.name;
+    let start = seen.start;
     match topic.goes {
         Goes::Nothing | Goes::Older => assert_eq!(start, 0, "{name}"),
         Goes::BySize(least) => {

@@ -53,7 +53,8 @@ pub fn read(rig: &mut Rig, topic: &str, is_committed: bool) -> Seen {
     let start = offset_at(rig, topic, -2, false).0;
     let end = offset_at(rig, topic, -1, is_committed).0;
     let mut seen = Seen { start, end, ..Seen::default() };
-    let (mut at, mut waits) = (start, 0);
+    let mut at = start;
+    let mut waits = 0;
     while at < end {
         let before = at;
         match fetch(rig, topic, at, is_committed) {
@@ -148,7 +149,8 @@ fn piece(topic: &str, from: i64, row: &PartitionData<'_>) -> Piece {
     }
     let mut aborted: Vec<(i64, i64)> =
         row.aborted_transactions.iter().flatten().map(|of| (of.producer_id, of.first_offset)).collect();
-    let (mut found, mut next) = (Vec::new(), from);
+    let mut found = Vec::new();
+    let mut next = from;
     for batch in Batches::new(row.records.as_deref().unwrap_or_default()).map_while(Result::ok) {
         assert!(batch.check_crc().is_ok(), "{topic}: a broken batch at {} was sent", batch.base_offset());
         if batch.is_control() {
@@ -162,7 +164,8 @@ fn piece(topic: &str, from: i64, row: &PartitionData<'_>) -> Piece {
 }
 
 fn is_aborted(batch: &BatchView<'_>, aborted: &[(i64, i64)]) -> bool {
-    let (id, base) = (batch.producer_id().0, batch.base_offset().0);
+    let id = batch.producer_id().0;
+    let base = batch.base_offset().0;
     batch.is_transactional() && aborted.iter().any(|(of, first)| *of == id && *first <= base)
 }
 

@@ -35,7 +35,8 @@ pub fn check(disk: &SimDisk) -> bool {
 
 fn check_log(disk: &SimDisk, dir: &Path, start: Option<Offset>) -> bool {
     let name = dir.display();
-    let (with, without) = (disk.fork(1), disk.fork(2));
+    let with = disk.fork(1);
+    let without = disk.fork(2);
     for entry in without.list(dir).expect("it is there") {
         if SIDECARS.iter().any(|suffix| entry.name.ends_with(suffix)) {
             without.remove_file(&dir.join(&entry.name)).expect("it is there");
@@ -58,7 +59,8 @@ fn check_log(disk: &SimDisk, dir: &Path, start: Option<Offset>) -> bool {
         };
         open_log(disk, dir, &rules).expect("a sound disk")
     };
-    let ((kept, report), (made, _)) = (open(&with, true, start), open(&without, false, start));
+    let (kept, report) = open(&with, true, start);
+    let (made, _) = open(&without, false, start);
     // A hole below the start offset is not reported, but its segment still needs recovery.
     if !report.recovered.is_empty() {
         let holes = open(&disk.fork(3), true, None).0.holes;
@@ -99,7 +101,8 @@ fn bytes(disk: &SimDisk, path: &Path) -> Vec<u8> {
 #[test]
 #[should_panic(expected = "a recovery without a hole")]
 fn a_recovery_without_a_hole_fails_the_audit() {
-    let (disk, dir) = (SimDisk::new(0), Path::new("/t-0"));
+    let disk = SimDisk::new(0);
+    let dir = Path::new("/t-0");
     disk.create_dir(dir).expect("a sound disk");
     for suffix in [names::LOG, names::HOLE] {
         let path = names::segment_path(dir, Offset::ZERO, suffix);

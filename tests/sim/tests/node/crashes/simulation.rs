@@ -184,7 +184,9 @@ impl Workload {
             configs.extend(is_synced.then(|| synced.clone()));
             let id = self.create(name, &configs);
             if name != "__transaction_state" {
-                let (batches, records, starts) = (Vec::new(), BTreeMap::new(), Vec::new());
+                let batches = Vec::new();
+                let records = BTreeMap::new();
+                let starts = Vec::new();
                 self.topics.push(Topic {
                     name,
                     id,
@@ -267,7 +269,8 @@ impl Workload {
     }
 
     fn produce(&mut self, place: usize) {
-        let (at, goes) = (self.rig.now().wall, self.topics[place].goes);
+        let at = self.rig.now().wall;
+        let goes = self.topics[place].goes;
         let mut records = Vec::new();
         for _ in 0..=self.rng.below(3) {
             let is_tombstone = goes == Goes::Older && self.rng.one_in(6);
@@ -321,7 +324,8 @@ impl Workload {
     fn delete_records(&mut self) {
         let place = self.topics.iter().position(|topic| topic.goes == Goes::Deleted).expect("there is one");
         let topic = &self.topics[place];
-        let (name, start) = (topic.name, topic.starts.last().map_or(0, |(start, _)| *start));
+        let name = topic.name;
+        let start = topic.starts.last().map_or(0, |(start, _)| *start);
         let end = topic.batches.last().map_or(0, |batch| batch.next);
         let offset = start + self.rng.below((end - start) as u64 / 2 + 1) as i64;
         let partitions = vec![DeleteRecordsPartition { partition_index: 0, offset }];

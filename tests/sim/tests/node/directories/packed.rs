@@ -43,7 +43,8 @@ pub fn of_all(name: &str, directories: &[&str]) -> BTreeMap<String, Tables> {
     let packed = std::fs::read(data(name)).expect("part of the repository");
     let text = String::from_utf8(zstd::decode_all(&packed[..]).expect("a whole file")).expect("text");
     let mut all: BTreeMap<String, Tables> = BTreeMap::new();
-    let (mut directory, mut table) = ("", "");
+    let mut directory = "";
+    let mut table = "";
     for line in text.lines() {
         if let Some(name) = line.strip_prefix("### ") {
             table = name;
@@ -64,7 +65,8 @@ pub fn of(name: &str) -> Tables {
 /// Reads a folder of tables as they were written beside the golden directories.
 fn read(folder: &Path) -> Tables {
     let rows = |name: &str| -> Vec<Vec<String>> {
-        let (plain, packed) = (folder.join(format!("{name}.tsv")), folder.join(format!("{name}.tsv.gz")));
+        let plain = folder.join(format!("{name}.tsv"));
+        let packed = folder.join(format!("{name}.tsv.gz"));
         let text = std::fs::read_to_string(plain).unwrap_or_else(|_| {
             let (mut text, Ok(file)) = (String::new(), std::fs::File::open(packed)) else {
                 return String::new();

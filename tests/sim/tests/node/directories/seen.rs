@@ -78,13 +78,16 @@ fn metadata(peer: &mut impl Peer, seen: &mut Tables) {
         let name = topic.name.as_deref().expect("all are named");
         let set = dynamic(peer, 2, name, 1).into_iter().map(|(key, value, _)| format!("{key}={value}"));
         let set = set.collect::<Vec<_>>().join(";");
-        let (id, count) = (topic.topic_id, topic.partitions.len());
+        let id = topic.topic_id;
+        let count = topic.partitions.len();
         seen.add("topics", format!("{name}\t{id}\t{count}\t{}\t{set}", topic.is_internal));
         let mut partitions = topic.partitions.clone();
         partitions.sort_by_key(|partition| partition.partition_index);
         for partition in &partitions {
-            let (index, leader) = (partition.partition_index, number(partition.leader_id));
-            let (replicas, isr) = (list(&partition.replica_nodes), list(&partition.isr_nodes));
+            let index = partition.partition_index;
+            let leader = number(partition.leader_id);
+            let replicas = list(&partition.replica_nodes);
+            let isr = list(&partition.isr_nodes);
             seen.add("partitions", format!("{name}\t{index}\t{leader}\t{replicas}\t{isr}"));
         }
     }
@@ -165,7 +168,8 @@ fn list_offset(peer: &mut impl Peer, topic: &str, index: i32, timestamp: i64, co
 
 fn offsets(peer: &mut impl Peer, expected: &Tables, seen: &mut Tables) {
     for row in expected.rows("offsets") {
-        let (topic, index) = (row[0], row[1].parse().expect("a number"));
+        let topic = row[0];
+        let index = row[1].parse().expect("a number");
         let (start, _) = list_offset(peer, topic, index, -2, false);
         let (end, _) = list_offset(peer, topic, index, -1, false);
         let (stable, _) = list_offset(peer, topic, index, -1, true);
@@ -173,7 +177,8 @@ fn offsets(peer: &mut impl Peer, expected: &Tables, seen: &mut Tables) {
         seen.add("offsets", format!("{topic}\t{index}\t{start}\t{end}\t{stable}\t{offset}\t{timestamp}"));
     }
     for row in expected.rows("times") {
-        let (topic, index) = (row[0], row[1].parse().expect("a number"));
+        let topic = row[0];
+        let index = row[1].parse().expect("a number");
         let (offset, timestamp) = list_offset(peer, topic, index, row[2].parse().expect("a time"), false);
         let found = if offset < 0 { "-\t-".to_owned() } else { format!("{offset}\t{timestamp}") };
         seen.add("times", format!("{topic}\t{index}\t{}\t{found}", row[2]));
@@ -215,7 +220,9 @@ fn read(
     committed: bool,
     holes: &[&str],
 ) -> (Vec<FetchedRecord>, Vec<u8>) {
-    let (mut records, mut all, mut at) = (Vec::new(), Vec::new(), Offset(from));
+    let mut records = Vec::new();
+    let mut all = Vec::new();
+    let mut at = Offset(from);
     loop {
         let row = fetch(peer, topic, index, at.0, committed);
         if row.error_code == CORRUPT_MESSAGE {
@@ -242,7 +249,8 @@ fn read(
 
 fn records(peer: &mut impl Peer, expected: &Tables, holes: &[&str], seen: &mut Tables) {
     for row in expected.rows("records") {
-        let (topic, index) = (row[0], row[1].parse().expect("a number"));
+        let topic = row[0];
+        let index = row[1].parse().expect("a number");
         let end: i64 = row[2].parse().expect("an offset");
         let (start, _) = list_offset(peer, topic, index, -2, false);
         let (records, bytes) = read(peer, topic, index, start, false, holes);
@@ -287,7 +295,8 @@ fn shown_record(record: &FetchedRecord) -> String {
     let headers: Vec<String> =
         headers.map(|(name, value)| format!("{}:{}", shown(Some(name)), shown(value.as_deref()))).collect();
     let headers = if headers.is_empty() { "-".to_owned() } else { headers.join(";") };
-    let (key, value) = (shown(record.key.as_deref()), shown(record.value.as_deref()));
+    let key = shown(record.key.as_deref());
+    let value = shown(record.value.as_deref());
     format!("{} {} {key} {value} {headers}", record.offset, record.timestamp)
 }
 
@@ -302,15 +311,19 @@ fn shown(bytes: Option<&[u8]>) -> String {
 
 fn producers(peer: &mut impl Peer, expected: &Tables, seen: &mut Tables) {
     for row in expected.rows("offsets") {
-        let (topic, index) = (row[0], row[1].parse().expect("a number"));
+        let topic = row[0];
+        let index = row[1].parse().expect("a number");
         let topics = vec![TopicRequest { name: topic.to_owned().into(), partition_indexes: vec![index] }];
         let response = call(peer, 0, &DescribeProducersRequest { topics });
         let partition = &response.topics[0].partitions[0];
         assert_eq!(partition.error_code, 0, "{topic}-{index}");
         for of in &partition.active_producers {
-            let (id, epoch, sequence, time) =
-                (of.producer_id, of.producer_epoch, of.last_sequence, of.last_timestamp);
-            let (coordinator, first) = (number(of.coordinator_epoch), number(of.current_txn_start_offset));
+            let id = of.producer_id;
+            let epoch = of.producer_epoch;
+            let sequence = of.last_sequence;
+            let time = of.last_timestamp;
+            let coordinator = number(of.coordinator_epoch);
+            let first = number(of.current_txn_start_offset);
             let row = format!("{topic}\t{index}\t{id}\t{epoch}\t{sequence}\t{time}\t{coordinator}\t{first}");
             seen.add("producers", row);
         }
@@ -346,7 +359,8 @@ fn groups(peer: &mut impl Peer, seen: &mut Tables) {
     for group in &all.groups {
         // A Kafka without ListGroups v5 has only classic groups.
         let group_type = if group.group_type.is_empty() { "classic" } else { &group.group_type };
-        let (name, (initial, rest)) = (&*group.group_id, group_type.split_at(1));
+        let name = &*group.group_id;
+        let (initial, rest) = group_type.split_at(1);
         let kind = initial.to_uppercase() + rest;
         let protocol_type = word(Some(&group.protocol_type));
         seen.add("group-list", format!("{name}\t{kind}\t{protocol_type}\t{}", group.group_state));
@@ -376,7 +390,8 @@ fn committed_offsets(peer: &mut impl Peer, name: &str) -> BTreeMap<(String, i32)
     let mut rows = BTreeMap::new();
     for topic in &response.groups[0].topics {
         for row in &topic.partitions {
-            let (epoch, metadata) = (number(row.committed_leader_epoch), word(row.metadata.as_deref()));
+            let epoch = number(row.committed_leader_epoch);
+            let metadata = word(row.metadata.as_deref());
             let text = format!("{}\t{epoch}\t{metadata}", row.committed_offset);
             rows.insert((topic.name.to_string(), row.partition_index), text);
         }
@@ -416,9 +431,11 @@ fn consumer_members(peer: &mut impl Peer, name: &str, seen: &mut Tables) {
         let partitions = topics
             .flat_map(|of| of.partitions.iter().map(|index| (of.topic_name.to_string(), *index)))
             .collect();
-        let (id, instance) = (&member.member_id, word(member.instance_id.as_deref()));
+        let id = &member.member_id;
+        let instance = word(member.instance_id.as_deref());
         let epochs = format!("{}\t{}\t{}", group.group_epoch, group.assignment_epoch, member.member_epoch);
-        let (client, assigned) = (&member.client_id, assigned(partitions));
+        let client = &member.client_id;
+        let assigned = assigned(partitions);
         seen.add("members", format!("{name}\tConsumer\t{id}\t{instance}\t{client}\t{assigned}\t{epochs}"));
     }
 }
@@ -433,7 +450,9 @@ fn share_members(peer: &mut impl Peer, name: &str, seen: &mut Tables) {
             .flat_map(|of| of.partitions.iter().map(|index| (of.topic_name.to_string(), *index)))
             .collect();
         let epochs = format!("{}\t{}\t{}", group.group_epoch, group.assignment_epoch, member.member_epoch);
-        let (id, client, assigned) = (&member.member_id, &member.client_id, assigned(partitions));
+        let id = &member.member_id;
+        let client = &member.client_id;
+        let assigned = assigned(partitions);
         seen.add("members", format!("{name}\tShare\t{id}\t-\t{client}\t{assigned}\t{epochs}"));
     }
 }
@@ -447,9 +466,11 @@ fn streams_members(peer: &mut impl Peer, name: &str, seen: &mut Tables) {
             let tasks = of.partitions.iter().map(|index| format!("{}_{index}", of.subtopology_id));
             tasks.collect::<Vec<_>>().join(",")
         });
-        let (id, instance) = (&member.member_id, word(member.instance_id.as_deref()));
+        let id = &member.member_id;
+        let instance = word(member.instance_id.as_deref());
         let epochs = format!("{}\t{}\t{}", group.group_epoch, group.assignment_epoch, member.member_epoch);
-        let (client, tasks) = (&member.client_id, subtopologies.collect::<Vec<_>>().join(", "));
+        let client = &member.client_id;
+        let tasks = subtopologies.collect::<Vec<_>>().join(", ");
         seen.add("members", format!("{name}\tStreams\t{id}\t{instance}\t{client}\t[{tasks}]\t{epochs}"));
     }
 }
@@ -464,8 +485,10 @@ fn classic_members(peer: &mut impl Peer, name: &str, seen: &mut Tables) {
         let topics = assignment.assigned_partitions.iter();
         let partitions =
             topics.flat_map(|of| of.partitions.iter().map(|index| (of.topic.to_string(), *index))).collect();
-        let (id, instance) = (&member.member_id, word(member.group_instance_id.as_deref()));
-        let (client, assigned) = (&member.client_id, assigned(partitions));
+        let id = &member.member_id;
+        let instance = word(member.group_instance_id.as_deref());
+        let client = &member.client_id;
+        let assigned = assigned(partitions);
         seen.add("members", format!("{name}\tClassic\t{id}\t{instance}\t{client}\t{assigned}\t-\t-\t-"));
     }
 }

@@ -114,8 +114,8 @@ impl Simulation {
         let user = self.pick(&USERS);
         match choice {
             ..79 => {
-                let (user, operation) =
-                    (self.pick(&[user, user, "*"]), self.pick(&[Write, Write, Read, Alter, All]));
+                let user = self.pick(&[user, user, "*"]);
+                let operation = self.pick(&[Write, Write, Read, Alter, All]);
                 let (name, pattern_type) = self.pick(&[("a", 3), ("ab", 3), ("c", 3), ("*", 3), ("a", 4)]);
                 let permission = self.pick(&[3, 3, 3, 2]);
                 let acl = Acl { pattern_type, permission, ..requests::allow(user, operation, name) };
@@ -167,17 +167,19 @@ impl Simulation {
         if before.is_some_and(|session| self.now_ms() < session.began_ms + 1_000) {
             return true;
         }
-        let (mut user, mechanism) = (self.pick(&USERS), self.pick(&[Mechanism::Plain, SCRAM]));
+        let mut user = self.pick(&USERS);
+        let mechanism = self.pick(&[Mechanism::Plain, SCRAM]);
         if let Some(session) = before.filter(|_| !self.rng.one_in(4)) {
             user = session.user;
         }
         let mechanism = before.map_or(mechanism, |session| session.mechanism);
-        let (now_ms, mut lifetime_ms) = (self.now_ms(), SESSION_MS);
+        let now_ms = self.now_ms();
+        let mut lifetime_ms = SESSION_MS;
         let (mut login, mut is_valid) =
             match self.token.as_ref().filter(|_| mechanism == SCRAM && self.rng.one_in(3)) {
                 Some(Token { owner, created, is_removed }) => {
-                    (user, lifetime_ms) =
-                        (owner, (created.expiry_timestamp_ms - now_ms).clamp(0, SESSION_MS));
+                    user = owner;
+                    lifetime_ms = (created.expiry_timestamp_ms - now_ms).clamp(0, SESSION_MS);
                     self.marks.insert(if *is_removed { "removed token" } else { "token login" });
                     (requests::token_credentials(&created.token_id, &created.hmac), !is_removed)
                 }
@@ -191,7 +193,8 @@ impl Simulation {
                 None => (credentials(mechanism, user, user), true),
             };
         if self.rng.one_in(8) {
-            (login.password, is_valid) = (Secret::new("wrong"), false);
+            login.password = Secret::new("wrong");
+            is_valid = false;
         }
         is_valid &= before.is_none_or(|session| session.user == user);
         let Some(granted_ms) = log_in(&mut self.rig, conn, &login) else {
@@ -216,7 +219,8 @@ impl Simulation {
 
     /// A Produce, a Fetch, or a request that the controller authorizes.
     fn request(&mut self, conn: ConnRef, session: Option<Session>) -> bool {
-        let (topic, operation) = (self.pick(&TOPICS), self.pick(&[Write, Write, Read, Alter]));
+        let topic = self.pick(&TOPICS);
+        let operation = self.pick(&[Write, Write, Read, Alter]);
         let live = session.filter(|session| self.now_ms() < session.end_ms);
         let rig = &mut self.rig;
         let code = match operation {

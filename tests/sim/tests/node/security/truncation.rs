@@ -77,7 +77,8 @@ fn registration(rig: &Rig, offset: i64) -> Vec<u8> {
         endpoints: Vec::new(),
         features: Vec::new(),
     };
-    let (mut value, mut batch) = (Vec::new(), BatchBuilder::new(Offset(offset)));
+    let mut value = Vec::new();
+    let mut batch = BatchBuilder::new(Offset(offset));
     Record::RegisterController(controller.into()).encode(MetadataVersion::LATEST, &mut value).unwrap();
     batch.append(rig.now().wall, None, Some(&value), []);
     let mut bytes = batch.finish();

@@ -297,7 +297,8 @@ impl Producer {
         if in_flight >= WINDOW_COUNT || (in_flight > 0 && (is_troubled || transaction.targets.is_empty())) {
             return false;
         }
-        let (producer_id, producer_epoch) = (self.identity.0.0, self.identity.1.0);
+        let producer_id = self.identity.0.0;
+        let producer_epoch = self.identity.1.0;
         let group_id = format!("g{}", self.number);
         if !transaction.to_add.is_empty() {
             if in_flight > 0 {
@@ -385,7 +386,9 @@ impl Producer {
             }
         }
         // A request has at most one batch per partition.
-        let (mut taken, mut sent, mut partition_data) = (BTreeSet::new(), Vec::new(), Vec::new());
+        let mut taken = BTreeSet::new();
+        let mut sent = Vec::new();
+        let mut partition_data = Vec::new();
         for batch in batches.iter_mut().filter(|batch| !batch.is_in_flight) {
             if !taken.insert(batch.partition) {
                 continue;

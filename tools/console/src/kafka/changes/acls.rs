@@ -43,7 +43,8 @@ fn confirmed(context: &mut Context<'_>, body: &Value, acl: &Value) -> Result<(Pa
     // Other clients can store an operation that does not apply to the resource type.
     let mut operations = AclOperation::ALL.to_vec();
     operations.retain(|operation| !matches!(operation, AclOperation::Unknown | AclOperation::Any));
-    let (pattern, entry) = (pattern(acl)?, entry(acl, &acl["operation"], &operations)?);
+    let pattern = pattern(acl)?;
+    let entry = entry(acl, &acl["operation"], &operations)?;
     confirm(body, "principal", &entry.principal)?;
     if !stored(context, &pattern)?.contains(&entry) {
         return Err(Failure::not_found("The ACL no longer exists."));

@@ -191,7 +191,8 @@ mod tests {
 
     #[test]
     fn a_copied_dead_letter_takes_headers_only_from_an_equal_original() {
-        let (equal, other) = (record(None, Some("v"), "trace=1"), record(None, Some("w"), "trace=2"));
+        let equal = record(None, Some("v"), "trace=1");
+        let other = record(None, Some("w"), "trace=2");
         let copy = Ok((record(None, Some("v"), ""), Some(LACKS_HEADERS)));
         for key in [None, Some("g:t:1:7")] {
             assert_eq!(restore(key, Some("v"), Ok(&equal)), Ok((equal.clone(), None)));

@@ -8,7 +8,8 @@ use kafka_client::admin::configs::Resource;
 use serde_json::{Value, json};
 
 pub fn configure(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let (id, configs) = (name(&call.body, "group")?, configs::parse(&call.body)?);
+    let id = name(&call.body, "group")?;
+    let configs = configs::parse(&call.body)?;
     configs::alter(context, Resource::Group, id, &configs).map(|()| json!({}))
 }
 

@@ -164,7 +164,8 @@ impl Task {
     }
 
     fn set_remaining(&mut self, remaining: usize) {
-        (self.total, self.remaining) = (self.total.max(remaining), remaining);
+        self.total = self.total.max(remaining);
+        self.remaining = remaining;
     }
 
     fn finish(&mut self, result: &Result<Report, Failure>) {

@@ -87,7 +87,8 @@ fn integer<T: TryFrom<i64> + Into<i64>>(
     min: T,
     max: T,
 ) -> Result<Option<T>, Failure> {
-    let (min, max) = (min.into(), max.into());
+    let min = min.into();
+    let max = max.into();
     optional(body, field, &format!("an integer from {min} to {max}"), |value| {
         value.as_i64().filter(|number| (min..=max).contains(number))?.try_into().ok()
     })

@@ -38,13 +38,17 @@ pub struct Producer {
 
 pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let body = &call.body;
-    let (name, index) = (name(body, "topic")?, integer(body, "partition", 0, i32::MAX)?);
-    let (key, value) = (payload(body, "key")?, payload(body, "value")?);
+    let name = name(body, "topic")?;
+    let index = integer(body, "partition", 0, i32::MAX)?;
+    let key = payload(body, "key")?;
+    let value = payload(body, "value")?;
     let mut headers: Vec<(Vec<u8>, _)> = Vec::new();
     for header in optional(body, "headers", "an array", Value::as_array)?.into_iter().flatten() {
         headers.push((super::name(header, "name")?.into(), payload(header, "value")?));
     }
-    let (mut producer, mut parts, mut schemas) = (Producer::new(context, name)?, [key, value], None);
+    let mut producer = Producer::new(context, name)?;
+    let mut parts = [key, value];
+    let mut schemas = None;
     for part in [Part::Key, Part::Value] {
         let input = &body[part.name()];
         let Some(text) = input["data"].as_str().filter(|_| input["encoding"] == "utf8") else { continue };
@@ -85,7 +89,8 @@ impl Producer {
         record: &WholeRecord,
     ) -> Result<Value, Failure> {
         let index = index.unwrap_or_else(|| choose(&self.topic.partitions, record.key.as_deref()));
-        let (name, leader) = (&self.topic.name, leader_of(&self.topic, index)?);
+        let name = &self.topic.name;
+        let leader = leader_of(&self.topic, index)?;
         // ListOffsets is retried until the leader serves the partition, which takes a moment for a new topic.
         if self.ready.insert(index) {
             list_offsets(context.cluster(), vec![((name.clone(), index), LATEST)])?;

@@ -29,7 +29,8 @@ pub fn again(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
 
 pub fn preview(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let positions = positions(call.required("from")?, call.required("records")?)?;
-    let (mut letters, mut originals) = (Reader::default(), Reader::default());
+    let mut letters = Reader::default();
+    let mut originals = Reader::default();
     let mut plan = |at: &Position| -> Result<Value, Failure> {
         let letter = DeadLetter::parse(letters.read(context, at)?)?;
         let topic = letter.topic.clone();
@@ -43,10 +44,13 @@ pub fn preview(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure>
 
 pub fn move_back(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let body = &call.body;
-    let (topic, positions) = (name(body, "topic")?, positions(name(body, "from")?, name(body, "records")?)?);
+    let topic = name(body, "topic")?;
+    let positions = positions(name(body, "from")?, name(body, "records")?)?;
     confirm(body, "topic's name", topic)?;
     let mut producer = Producer::new(context, topic)?;
-    let (mut letters, mut originals, mut moved) = (Reader::default(), Reader::default(), Vec::new());
+    let mut letters = Reader::default();
+    let mut originals = Reader::default();
+    let mut moved = Vec::new();
     let result = within_time(&positions).try_for_each(|at| {
         let letter = DeadLetter::parse(letters.read(context, at)?)?;
         if letter.topic != topic {

@@ -68,12 +68,14 @@ impl<'a> TopicSchemas<'a> {
         text: &str,
         chosen: Option<&str>,
     ) -> Result<(Option<Vec<u8>>, Vec<u8>), Failure> {
-        let (Candidates { mut usable, obstacle, .. }, name) = (self.candidates(part), part.name());
+        let Candidates { mut usable, obstacle, .. } = self.candidates(part);
+        let name = part.name();
         usable.retain(|(framing, _)| chosen.is_none_or(|id| id == framing.id.to_string()));
         if let Some(failure) = obstacle.filter(|_| chosen.is_none() || usable.is_empty()) {
             return Err(failure.noting(RAW));
         }
-        let (mut fitting, mut misfit) = (Vec::new(), None);
+        let mut fitting = Vec::new();
+        let mut misfit = None;
         for (framing, schema) in usable {
             match schema.encode(text) {
                 Ok(encoded) => fitting.push((framing, encoded)),
@@ -102,9 +104,12 @@ impl<'a> TopicSchemas<'a> {
     }
 
     fn candidates(&mut self, part: Part) -> Candidates {
-        let (subject, name, mut found) = (part.subject(self.topic), part.name(), Candidates::default());
+        let subject = part.subject(self.topic);
+        let name = part.name();
+        let mut found = Candidates::default();
         let sampled = Vec::from_iter(self.sample.iter().filter_map(|record| record[part as usize].as_ref()));
-        let (mut seen, mut failure) = (Vec::new(), None);
+        let mut seen = Vec::new();
+        let mut failure = None;
         let is_mostly_plain = 2 * sampled.iter().filter(|it| it.framing.is_none()).count() >= sampled.len();
         // Among records without a schema id, one that no schema fits only looks like the wire format.
         let is_stray = |it: &Decoded| it.is_likely_primitive() || (is_mostly_plain && it.fits_no_schema());

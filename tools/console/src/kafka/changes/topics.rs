@@ -39,7 +39,8 @@ pub fn create(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> 
 }
 
 pub fn configure(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let (name, configs) = (name(&call.body, "name")?, configs::parse(&call.body)?);
+    let name = name(&call.body, "name")?;
+    let configs = configs::parse(&call.body)?;
     let topic = context.topic(name)?;
     let current = topic.partitions.len();
     let count = integer(&call.body, "partitions", 1, i32::MAX)?.filter(|count| *count as usize != current);

@@ -20,7 +20,8 @@ use std::collections::BTreeMap;
 
 pub fn set(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let body = &call.body;
-    let (user, password) = (name(body, "name")?, name(body, "password")?);
+    let user = name(body, "name")?;
+    let password = name(body, "password")?;
     if user.is_empty() || password.is_empty() {
         return Err(Failure::invalid("The name and the password must not be empty."));
     }

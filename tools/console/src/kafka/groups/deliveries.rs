@@ -30,7 +30,9 @@ const MISSING: &str = "Some delivery counts are missing";
 type SharePartition<'a> = (&'a Topic, i32);
 
 pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let (page, brokers, topics) = (Page::of(call)?, context.brokers()?, context.topics()?);
+    let page = Page::of(call)?;
+    let brokers = context.brokers()?;
+    let topics = context.topics()?;
     let group = listing::find(&brokers, &topics, call.required("id")?)?;
     if group.kind != GroupType::Share {
         return Err(Failure::invalid("Only a share group has delivery counts."));
@@ -39,7 +41,8 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     positions.retain(|(_, position)| position.offset.is_some() && position.lag != Some(0));
     positions.sort_by_key(|(_, position)| Reverse(position.lag));
     let partitions = positions.iter().filter_map(|((topic, index), _)| Some((topics.get(topic)?, *index)));
-    let (partitions, mut warnings) = (partitions.take(PARTITIONS_COUNT_MAX), Warnings::default());
+    let partitions = partitions.take(PARTITIONS_COUNT_MAX);
+    let mut warnings = Warnings::default();
     let led =
         partitions.clone().filter_map(|(it, index)| Some((&*it.name, topics.partition(&it.name, index)?)));
     let starts = offsets::bounds(&brokers, led, EARLIEST, &mut warnings);

@@ -19,9 +19,11 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let (page, sort) = (Page::of(call)?, choice(call, "sort", &["name", "lag", "state"])?);
+    let page = Page::of(call)?;
+    let sort = choice(call, "sort", &["name", "lag", "state"])?;
     let kind = choice(call, "type", &["", "classic", "consumer", "share", "streams"])?;
-    let (brokers, topics) = (context.brokers()?, context.topics()?);
+    let brokers = context.brokers()?;
+    let topics = context.topics()?;
     let mut warnings = Warnings::default();
     let mut groups = listing::list(&brokers, &topics, &mut warnings);
     groups.retain(|group| page.matches(&group.id) && (kind.is_empty() || kind == group.kind.name()));
@@ -83,7 +85,8 @@ pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     all_uncommitted.extend(groups.iter().flat_map(uncommitted));
     let uncounted = lag::with_records(&brokers, &topics, all_uncommitted, &mut warnings);
     let rows = groups.iter().map(|group| {
-        let (count, own) = (counts.get(&group.id), positions_of(group));
+        let count = counts.get(&group.id);
+        let own = positions_of(group);
         let errors = [
             positions.get(&group.id).and_then(|positions| positions.as_ref().err()),
             count.and_then(|count| count.as_ref().err()),
@@ -104,8 +107,10 @@ pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
 }
 
 pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let (page, sort) = (Page::of(call)?, choice(call, "sort", &["name", "lag"])?);
-    let (brokers, topics) = (context.brokers()?, context.topics()?);
+    let page = Page::of(call)?;
+    let sort = choice(call, "sort", &["name", "lag"])?;
+    let brokers = context.brokers()?;
+    let topics = context.topics()?;
     let mut group = listing::find(&brokers, &topics, call.required("id")?)?;
     let mut warnings = Warnings::default();
     let described = warnings.ok("The members are unknown", describe::one(&brokers, &topics, &group));

@@ -75,7 +75,8 @@ mod tests {
 
     #[test]
     fn a_long_search_of_a_wide_topic_does_not_evict_a_stopped_one() {
-        let (cursors, wide) = (Cursors::default(), |offset| vec![Some(offset); INLINE_SIZE_MAX]);
+        let cursors = Cursors::default();
+        let wide = |offset| vec![Some(offset); INLINE_SIZE_MAX];
         let [stopped, mut running] = [7, 0].map(|offset| cursors.write(wide(offset), None));
         for offset in 0..2 * STORED_COUNT_MAX as i64 {
             let next = cursors.write(wide(offset + 1), Some(&running));

@@ -43,7 +43,8 @@ pub fn split(mut bytes: &[u8], from: i64, mut aborted: Aborted) -> Vec<Batch<'_>
             Ok(_) | Err(BatchError::Torn { .. }) => return batches,
             Err(error) => {
                 let content = Err(format!("The batch is corrupt: {error}."));
-                let (end, size) = (next.saturating_add(1), bytes.len());
+                let end = next.saturating_add(1);
+                let size = bytes.len();
                 batches.push(Batch { start: next, end, size, content, is_aborted: false });
                 return batches;
             }
@@ -131,7 +132,8 @@ struct Candidate<'a> {
 
 impl<'a> Decoder<'a> {
     pub fn new(query: &'a Query, detector: Detector, deadline: Instant) -> Self {
-        let (scanned, scratch) = (Scanned::default(), Scratch::new());
+        let scanned = Scanned::default();
+        let scratch = Scratch::new();
         Self { query, scanned, detector, error: None, deadline, scratch, buffer: Vec::new() }
     }
 
@@ -167,7 +169,8 @@ impl<'a> Decoder<'a> {
     /// Applies the filter to the candidates in the order of the scan, and to at least one.
     fn select(&mut self, candidates: Candidates<'_>) -> Matches {
         let Candidates { query, wanted, mut list, count_max, mut record_count, .. } = candidates;
-        let (mut matches, has_more) = (Matches::default(), list.len() == count_max);
+        let mut matches = Matches::default();
+        let has_more = list.len() == count_max;
         while let Some(next) = if query.is_backward() { list.pop_back() } else { list.pop_front() } {
             let (position, passed_count) = if query.is_backward() {
                 (next.offsets.start, record_count - next.record_count + 1)
@@ -181,7 +184,8 @@ impl<'a> Decoder<'a> {
             let is_late = || query.is_search() && Instant::now() >= self.deadline;
             if matches.entries.len() == wanted.count_max || if list.is_empty() { has_more } else { is_late() }
             {
-                (matches.stopped_at, record_count) = (Some(position), passed_count);
+                matches.stopped_at = Some(position);
+                record_count = passed_count;
                 break;
             }
         }
@@ -209,15 +213,17 @@ impl<'a> Candidates<'a> {
             return Ok(());
         }
         let (codec, payload) = decompressed(batch, scratch, buffer)?;
-        let (filter, base_offset) = (&self.query.filter, batch.base_offset());
+        let filter = &self.query.filter;
+        let base_offset = batch.base_offset();
         let may_have_text = filter.may_have_text(payload);
         for record in Records::new(payload, batch.record_count()) {
             let record = match &record {
                 Ok(record) => record,
                 Err(error) => return Err(format!("A record of the batch is malformed ({error:?}).")),
             };
-            let (offset, key, value) =
-                (base_offset.plus(record.offset_delta.into()).0, record.key, record.value);
+            let offset = base_offset.plus(record.offset_delta.into()).0;
+            let key = record.key;
+            let value = record.value;
             if offset >= self.wanted.offsets.end {
                 break;
             }
@@ -269,7 +275,8 @@ impl<'a> Candidates<'a> {
             transaction: None,
         };
         for record in message.records(DECOMPRESSED_BYTES_MAX, scratch, buffer).map_err(describe)? {
-            let (offset, timestamp) = (record.offset.0, record.timestamp.0);
+            let offset = record.offset.0;
+            let timestamp = record.timestamp.0;
             let view = RecordView { timestamp, key: record.key, value: record.value, headers: None, origin };
             if offset >= self.wanted.offsets.end || (self.advance(offset) && !self.offer(view)) {
                 break;

@@ -78,7 +78,8 @@ impl Entry {
     }
 
     pub fn to_json(&self) -> Value {
-        let (partition, offset) = (self.partition, int64(self.offsets.start));
+        let partition = self.partition;
+        let offset = int64(self.offsets.start);
         let record = match &self.content {
             Ok(record) => record,
             Err(message) => {

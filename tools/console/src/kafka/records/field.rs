@@ -139,7 +139,8 @@ fn split_path(condition: &str) -> (String, &str, Option<&'static str>) {
     }
     let end = condition.find(['=', '~', '<', '>']).unwrap_or(condition.len());
     let end = condition.find("!=").map_or(end, |it| it.min(end));
-    let (path, rest) = (condition[..end].trim(), &condition[end..]);
+    let path = condition[..end].trim();
+    let rest = &condition[end..];
     let is_foreign = path
         .contains(['[', '*', '(', '{', '!', '|', '&', '^', '?', '"', '\'', '`', '≠', '≤', '≥'])
         || path.starts_with(['.', '/'])

@@ -54,7 +54,8 @@ struct Query {
 
 pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let query = Query::of(call)?;
-    let (topic, brokers) = (context.topic(call.required("topic")?)?, context.brokers()?);
+    let topic = context.topic(call.required("topic")?)?;
+    let brokers = context.brokers()?;
     let index: Option<i32> = call.parsed("partition")?;
     let partitions: Vec<&Partition> = topic
         .partitions
@@ -84,7 +85,8 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let skipped = if query.start == Start::Live { catch_up(&mut scans, &query) } else { 0 };
     let left =
         |scans: &[PartitionScan]| scans.iter().map(PartitionScan::beyond_cursor).fold(0, i64::saturating_add);
-    let (left_before, detector) = (left(&scans), context.access.detector(&topic.name));
+    let left_before = left(&scans);
+    let detector = context.access.detector(&topic.name);
     let page = Scan::new(&brokers, &topic.name, &query, detector, &mut warnings).run(&mut scans)?;
     let mut unread = BTreeSet::from_iter(partitions.iter().map(|partition| partition.index));
     for scan in &scans {
@@ -134,8 +136,11 @@ pub fn newest_decoded(
         with_uncommitted: true,
         payload_bytes_max: 0,
     };
-    let (topic, brokers, mut warnings) = (context.topic(topic)?, context.brokers()?, Warnings::default());
-    let (partitions, positions) = (Vec::from_iter(&topic.partitions), vec![None; topic.partitions.len()]);
+    let topic = context.topic(topic)?;
+    let brokers = context.brokers()?;
+    let mut warnings = Warnings::default();
+    let partitions = Vec::from_iter(&topic.partitions);
+    let positions = vec![None; topic.partitions.len()];
     let (mut scans, _) = scans(&brokers, &topic, &partitions, &positions, &query, &mut warnings);
     let detector = context.access.detector(&topic.name);
     let page = Scan::new(&brokers, &topic.name, &query, detector, &mut warnings).run(&mut scans)?;
@@ -200,8 +205,9 @@ fn scans(
     };
     // The last stable offset is read last, so that records written meanwhile do not look like an open
     // transaction.
-    let (starts, ends, stables) =
-        (list(EARLIEST, ReadUncommitted), list(LATEST, ReadUncommitted), list(LATEST, ReadCommitted));
+    let starts = list(EARLIEST, ReadUncommitted);
+    let ends = list(LATEST, ReadUncommitted);
+    let stables = list(LATEST, ReadCommitted);
     let times = match query.start {
         Start::Time(time) if positions.contains(&None) => list(time, ReadUncommitted),
         _ => ByPartition::default(),
@@ -209,7 +215,9 @@ fn scans(
     let mut unstable: i64 = 0;
     let scans = partitions.iter().zip(positions).enumerate().filter_map(|(slot, (partition, position))| {
         let of = |offsets: &ByPartition<i64>| offsets.get(name, partition.index);
-        let (start, stable, high_watermark) = (of(&starts)?.max(0), of(&stables)?, of(&ends)?);
+        let start = of(&starts)?.max(0);
+        let stable = of(&stables)?;
+        let high_watermark = of(&ends)?;
         unstable = unstable.saturating_add(high_watermark.saturating_sub(stable).max(0));
         let end = if query.with_uncommitted { high_watermark.max(stable) } else { stable }.max(start);
         let position = match (*position, query.start) {

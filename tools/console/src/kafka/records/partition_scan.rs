@@ -135,7 +135,8 @@ impl PartitionScan {
         decoder: &mut Decoder<'_>,
         has_budget: impl Fn(&Decoder<'_>) -> bool,
     ) -> bool {
-        let (wanted, before) = (self.fetch_range(), self.position);
+        let wanted = self.fetch_range();
+        let before = self.position;
         let is_search = decoder.query.is_search();
         self.fetch_bytes =
             (self.fetch_bytes * 4).min(if is_search { SEARCH_FETCH_BYTES } else { FETCH_BYTES_MAX });
@@ -195,7 +196,8 @@ impl PartitionScan {
         let offsets = if self.is_backward { self.unscanned() } else { self.position..wanted.end };
         let passed = if self.is_backward { batch.start } else { batch.end }.clamp(offsets.start, offsets.end);
         let count_max = decoder.query.limit - self.entries.len();
-        let (partition, last_stable_offset) = (self.partition, self.last_stable_offset);
+        let partition = self.partition;
+        let last_stable_offset = self.last_stable_offset;
         let matches = decoder.decode(batch, &Selection { partition, offsets, last_stable_offset, count_max });
         self.position = matches.stopped_at.unwrap_or(passed);
         self.entries.extend(matches.entries);
@@ -262,7 +264,8 @@ mod tests {
 
     /// Searches a whole log. Returns the offsets of the matches and the number of fetches.
     fn find(log: &[Stored], start: Start, text: &str, has_time: bool) -> (Vec<i64>, usize) {
-        let (query, end) = (search(start, 50, text), log[log.len() - 1].1);
+        let query = search(start, 50, text);
+        let end = log[log.len() - 1].1;
         let mut scan = scan_of(end, if query.is_backward() { end } else { 0 }, &query);
         let mut decoder = decoder(&query, has_time);
         while scan.remaining() > 0 {
@@ -281,7 +284,8 @@ mod tests {
     fn read(log: &[Stored], start: Start, rng: &mut Rng) -> Vec<i64> {
         let end = log[log.len() - 1].1;
         let query = search(start, 1 + rng.below(9) as usize, ["", "v"][rng.below(2) as usize]);
-        let (mut position, mut offsets) = (if query.is_backward() { end } else { 0 }, Vec::new());
+        let mut position = if query.is_backward() { end } else { 0 };
+        let mut offsets = Vec::new();
         loop {
             let mut scan = scan_of(end, position, &query);
             while scan.needs_fetch() {

@@ -102,7 +102,8 @@ impl<'a> Scan<'a> {
     }
 
     pub fn run(mut self, scans: &mut [PartitionScan]) -> Result<Page, Failure> {
-        let (mut entries, mut size) = (Vec::<Entry>::new(), 0);
+        let mut entries = Vec::<Entry>::new();
+        let mut size = 0;
         let mut stop = Stop::End;
         let mut pace = self.query.is_search().then(Pace::begin);
         // Most partitions of a wide topic may be idle.
@@ -174,7 +175,8 @@ impl<'a> Scan<'a> {
             scans.iter_mut().map(|scan| &mut **scan).filter(|scan| scan.needs_fetch()).collect();
         // Only the first partition of a fetch is sure to get a batch, however large. Ties take turns.
         waiting.sort_by_key(|scan| (Reverse(scan.miss_count), scan.fetch_count));
-        let (mut leaders, mut size) = (BTreeMap::<i32, Vec<&mut PartitionScan>>::new(), 0);
+        let mut leaders = BTreeMap::<i32, Vec<&mut PartitionScan>>::new();
+        let mut size = 0;
         for scan in waiting {
             let own = leaders.entry(scan.leader).or_default();
             let may_join = |first: &&mut PartitionScan| {
@@ -240,7 +242,9 @@ impl<'a> Scan<'a> {
             scan.miss_count = scan.miss_count.min(1);
         }
         if scan.miss_count >= MISS_COUNT_MAX {
-            let (topic, index, offset) = (self.topic, scan.partition, scan.fetch_range().start);
+            let topic = self.topic;
+            let index = scan.partition;
+            let offset = scan.fetch_range().start;
             return Err(Failure::unavailable(format!(
                 "The leader of {topic}-{index} returns no records at offset {offset}. A quota may be throttling you."
             )));
@@ -250,16 +254,21 @@ impl<'a> Scan<'a> {
 
     /// Finds the end of a corrupt range by bisection, because the broker does not report it.
     fn pass_hole(&mut self, scan: &mut PartitionScan) -> Result<(), Failure> {
-        let (wanted, topic, deadline) = (scan.fetch_range(), self.topic, self.stall_deadline());
+        let wanted = scan.fetch_range();
+        let topic = self.topic;
+        let deadline = self.stall_deadline();
         let end = self.brokers.call(scan.leader, |connection| {
             // Offsets below `low` are unreadable. `high` is readable, or the end.
-            let (mut low, mut high, mut step) = (wanted.start, wanted.end, 0_i64);
+            let mut low = wanted.start;
+            let mut high = wanted.end;
+            let mut step = 0_i64;
             while low < high && Instant::now() < deadline {
                 let offset = low + step.min((high - low) / 2);
                 let response =
                     fetch(connection, topic, [(scan.partition, offset, HEAD_SIZE)], scan.is_stable())?;
                 if response.values().any(is_unreadable) {
-                    (low, step) = (offset + 1, step.saturating_mul(2).max(1));
+                    low = offset + 1;
+                    step = step.saturating_mul(2).max(1);
                 } else {
                     high = offset;
                 }
@@ -268,7 +277,8 @@ impl<'a> Scan<'a> {
         })?;
         if end == wanted.start {
             // The first batch is readable, so the corrupt one comes later.
-            (scan.fetch_bytes, scan.miss_count) = (HEAD_SIZE, 1);
+            scan.fetch_bytes = HEAD_SIZE;
+            scan.miss_count = 1;
         } else {
             scan.accept_hole(
                 end,

@@ -55,7 +55,8 @@ struct Fetched {
 pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let at = Position::parse(call.required("topic")?, call.required("record")?)?;
     let record = Reader::default().read(context, &at)?;
-    let (key, value) = (record.key.as_deref(), record.value.as_deref());
+    let key = record.key.as_deref();
+    let value = record.value.as_deref();
     let mut detector = context.access.detector(&at.topic);
     let headers = record.headers.iter().map(|(name, value)| {
         json!({"name": String::from_utf8_lossy(name), "value": value.as_deref().map(|it| payload(it, None))})
@@ -76,7 +77,8 @@ impl Position {
     /// `text` is `PARTITION:OFFSET`.
     pub fn parse(topic: &str, text: &str) -> Result<Self, Failure> {
         let position = text.split_once(':').and_then(|(partition, offset)| {
-            let (partition, offset) = (known(partition.parse().ok()?)?, known(offset.parse().ok()?)?);
+            let partition = known(partition.parse().ok()?)?;
+            let offset = known(offset.parse().ok()?)?;
             Some(Self { topic: topic.to_owned(), partition, offset })
         });
         position.ok_or_else(|| Failure::invalid(format!("\"{text:.100}\" is not PARTITION:OFFSET.")))
@@ -133,7 +135,8 @@ fn fetch_batch(context: &mut Context<'_>, at: &Position) -> Result<Fetched, Fail
 }
 
 fn find(batch: &[u8], offset: i64) -> Result<Option<WholeRecord>, String> {
-    let (mut scratch, mut buffer) = (Scratch::new(), Vec::new());
+    let mut scratch = Scratch::new();
+    let mut buffer = Vec::new();
     let owned = |bytes: Option<&[u8]>| bytes.map(<[u8]>::to_vec);
     let batch = match MixedBatch::parse(batch).map_err(describe)? {
         MixedBatch::V2(batch) if batch.is_control() || batch.record_count() == 0 => return Ok(None),

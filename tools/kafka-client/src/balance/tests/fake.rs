@@ -174,7 +174,8 @@ impl Fake {
         assert_eq!(now.replicas.len(), to.len(), "the replication factor of {name:?}");
         let without =
             |all: &[i32], some: &[i32]| Vec::from_iter(all.iter().copied().filter(|id| !some.contains(id)));
-        let (adding, removing) = (without(to, &now.replicas), without(&now.replicas, to));
+        let adding = without(to, &now.replicas);
+        let removing = without(&now.replicas, to);
         now.replicas = [to, &removing].concat();
         let moved = Reassignment { replicas: now.replicas.clone(), adding: adding.clone(), removing };
         self.moving.extend((!adding.is_empty()).then(|| (name.clone(), (moved, 0))));

@@ -56,7 +56,8 @@ fn a_replica_that_has_moved_does_not_move_back_when_the_traffic_turns() {
         let moved = fake.partitions().filter(|now| now.replicas != [now.index / 4 + 1]);
         Vec::from_iter(moved.map(|now| now.index))
     };
-    let (first, hot) = (moved(&fake), on_broker_1(&fake));
+    let first = moved(&fake);
+    let hot = on_broker_1(&fake);
     fake.records_per_tick = (0..8).map(|index| if hot.contains(&index) { 100 } else { 0 }).collect();
     pass(&mut fake, &mut driver, 60);
     assert!(first.len() == 4 && first.iter().all(|index| moved(&fake).contains(index)));
@@ -112,7 +113,8 @@ fn levelling_ignores_what_retention_gives_back() {
 
 #[test]
 fn the_balancer_levels_a_size_only_when_it_has_lasted_for_a_window() {
-    let (mut fake, mut driver) = (filled([50, 10], [(0, 0); 2]), skewed(0).1);
+    let mut fake = filled([50, 10], [(0, 0); 2]);
+    let mut driver = skewed(0).1;
     for (mib, seconds) in [(50, 9), (10, 3), (50, 8), (10, 3)] {
         fake.sizes.extend((0..4).map(|index| (index, mib * MIB)));
         pass(&mut fake, &mut driver, seconds);
@@ -136,7 +138,8 @@ fn a_failed_offset_lookup_does_not_pass_for_an_expired_log() {
 
 #[test]
 fn the_balancer_sees_logs_grow_while_offset_lookups_time_out() {
-    let (mut fake, mut driver) = (filled([10, 10], [(0, 0); 2]), skewed(0).1);
+    let mut fake = filled([10, 10], [(0, 0); 2]);
+    let mut driver = skewed(0).1;
     fake.set(Resource::Topic, "a.b", "retention.ms", "60000");
     fake.is_store_hung = true;
     pass(&mut fake, &mut driver, 3);
@@ -160,7 +163,9 @@ fn with_alike_dirs(mib: i64) -> Fake {
     let mut fake = Fake::new(2);
     fake.image.brokers.retain(|id, _| *id <= 2);
     fake.create("a.b", (0..4).map(|_| vec![1]));
-    (fake.partition_bytes, fake.copied_per_tick, fake.spare_brokers) = (mib * MIB, mib * MIB, [2].into());
+    fake.partition_bytes = mib * MIB;
+    fake.copied_per_tick = mib * MIB;
+    fake.spare_brokers = [2].into();
     fake
 }
 
@@ -172,7 +177,8 @@ fn a_decommission_counts_the_free_space_of_a_shared_volume_once_below_a_disk_lim
         (150, 98, (State::Incomplete, 0)),
         (150, 99, (State::Done, 4)),
     ] {
-        let (mut fake, mut driver) = (with_alike_dirs(mib), driver("one", Task::Decommission(vec![1])));
+        let mut fake = with_alike_dirs(mib);
+        let mut driver = driver("one", Task::Decommission(vec![1]));
         driver.settings.set_disk_limit(percent);
         driver.settings.goals.load_margin_percent = None;
         let status = finish(&mut fake, &mut driver);
@@ -231,8 +237,9 @@ fn a_plan_that_fills_a_shared_volume_passes_its_own_check() {
         let mut fake = Fake::new(2);
         fake.image.brokers.retain(|id, _| *id <= 2);
         fake.create("a.b", [vec![1]]);
-        (fake.partition_bytes, fake.full_brokers, fake.more_dirs) =
-            (mib * MIB, [2].into(), vec![450 * MIB, 451 * MIB]);
+        fake.partition_bytes = mib * MIB;
+        fake.full_brokers = [2].into();
+        fake.more_dirs = vec![450 * MIB, 451 * MIB];
         fake.tick();
         let snapshot = Snapshot::read(&mut fake).unwrap();
         let driver = driver("one", Task::Decommission(vec![1]));
@@ -252,7 +259,8 @@ fn a_balance_that_fits_only_if_alike_log_dirs_are_separate_disks_is_partial() {
     {
         let mut fake = with_alike_dirs(mib);
         fake.tick();
-        let (snapshot, driver) = (Snapshot::read(&mut fake).unwrap(), driver("one", task));
+        let snapshot = Snapshot::read(&mut fake).unwrap();
+        let driver = driver("one", task);
         for plan in [Driver::plan, Driver::plan_first_stage] {
             let plan = plan(&driver, &snapshot, &Denials::default());
             assert_eq!((plan.is_partial, plan.problems.is_empty()), (is_open, is_open), "{mib}: {plan:?}");

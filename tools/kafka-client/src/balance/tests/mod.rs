@@ -82,7 +82,8 @@ fn after_every_request(new: impl Fn() -> Fake, task: &Task, check: impl Fn(&Fake
     assert_eq!(run(&mut undisturbed, task.clone()).state, State::Done);
     for (at, is_crash) in (first..=undisturbed.request_count).flat_map(|at| [(at, false), (at, true)]) {
         let mut fake = new();
-        (fake.fail_at, fake.is_failure_final) = (Some(at), is_crash);
+        fake.fail_at = Some(at);
+        fake.is_failure_final = is_crash;
         let mut status = finish(&mut fake, &mut driver("failing", task.clone()));
         if is_crash {
             fake.fail_at = None;
@@ -210,7 +211,8 @@ fn of_two_drivers_only_one_moves_replicas() {
         let mut fake = Fake::new(3);
         // The moves outlast a lease that is not renewed.
         fake.partition_bytes = 40 * MIB;
-        let (mut drivers, mut has_moved) = (names.map(|name| driver(name, Task::Balance)), [false; 2]);
+        let mut drivers = names.map(|name| driver(name, Task::Balance));
+        let mut has_moved = [false; 2];
         for second in 0..60 {
             fake.tick();
             for at in 0..if second < delay { 1 } else { 2 } {
@@ -308,7 +310,8 @@ fn a_cancellation_ends_a_decommission_that_awaits_the_stop() {
 fn a_successor_of_the_same_name_cancels_moves_that_its_first_read_lacked() {
     let mut fake = Fake::new(3);
     fake.copied_per_tick = 0;
-    let (mut killed, mut successor) = (driver("one", Task::Balance), driver("one", Task::Cancel(vec![])));
+    let mut killed = driver("one", Task::Balance);
+    let mut successor = driver("one", Task::Cancel(vec![]));
     step(&mut fake, &mut killed).unwrap();
     assert!(!step(&mut fake, &mut successor).unwrap().state.is_final());
     step(&mut fake, &mut killed).unwrap();
@@ -321,7 +324,8 @@ fn a_successor_of_the_same_name_does_not_take_an_old_heartbeat_for_its_claim() {
     let mut fake = Fake::new(4);
     fake.copied_per_tick = 0;
     fake.image.topics.get_mut("a.b").unwrap().partitions[0].leader = 2;
-    let (mut killed, mut successor) = (driver("one", Task::Balance), driver("one", Task::Cancel(vec![])));
+    let mut killed = driver("one", Task::Balance);
+    let mut successor = driver("one", Task::Cancel(vec![]));
     // A claim, then an election and its heartbeat.
     let stale_images = [(); 2].map(|()| {
         step(&mut fake, &mut killed).unwrap();
@@ -418,7 +422,9 @@ fn a_move_that_does_not_catch_up_is_stalled_until_it_does() {
 #[test]
 fn a_move_between_log_dirs_is_throttled_and_can_be_cancelled() {
     let mut fake = Fake::new(4);
-    (fake.full_brokers, fake.spare_brokers, fake.copied_per_tick) = ([1].into(), [1].into(), 0);
+    fake.full_brokers = [1].into();
+    fake.spare_brokers = [1].into();
+    fake.copied_per_tick = 0;
     in_mid_move(&mut fake, Task::Balance);
     assert_eq!(RATES.map(|key| fake.get(Resource::Broker, "", key)), ["", "", "31457280"]);
     run(&mut fake, Task::Cancel(vec![]));
@@ -432,7 +438,9 @@ fn a_move_between_log_dirs_is_throttled_and_can_be_cancelled() {
 fn a_move_between_log_dirs_stays_throttled_during_a_short_outage_of_its_broker() {
     for is_back in [true, false] {
         let mut fake = Fake::new(4);
-        (fake.full_brokers, fake.spare_brokers, fake.copied_per_tick) = ([1].into(), [1].into(), 0);
+        fake.full_brokers = [1].into();
+        fake.spare_brokers = [1].into();
+        fake.copied_per_tick = 0;
         let mut driver = in_mid_move(&mut fake, Task::Balance);
         fake.set_running(1, false);
         for _ in 0..5 {
@@ -602,7 +610,8 @@ fn a_lower_replication_factor_keeps_racks_even_unless_a_replica_is_offline() {
 
 #[test]
 fn a_decommission_gives_clients_two_seconds_before_it_allows_the_stop() {
-    let (mut fake, mut driver) = (Fake::new(4), driver("one", Task::Decommission(vec![4])));
+    let mut fake = Fake::new(4);
+    let mut driver = driver("one", Task::Decommission(vec![4]));
     until(&mut fake, &mut driver, |it| matches!(&it.state, State::Waiting(what) if what.contains("clients")));
     let since_ms = fake.now_ms;
     assert_eq!(fake.load(4), (0, 0));

@@ -48,7 +48,8 @@ fn a_decommission_takes_the_lease_and_cancels_moves_that_only_even_out() {
 fn a_decommission_ends_while_the_balance_that_it_interrupted_goes_on() {
     let (mut fake, mut balancer) = stuck();
     fake.set_running(5, true);
-    let (moving, mut decommission) = (fake.moving.clone(), driver("zeta", Task::Decommission(vec![5])));
+    let moving = fake.moving.clone();
+    let mut decommission = driver("zeta", Task::Decommission(vec![5]));
     beside(&mut fake, &mut balancer, &mut decommission, &State::AwaitingStop(vec![5]));
     fake.set_running(5, false);
     beside(&mut fake, &mut balancer, &mut decommission, &State::Done);
@@ -80,7 +81,8 @@ fn a_decommission_marks_its_broker_and_never_evicts_a_holder_that_does_not_yield
 #[test]
 fn a_decommission_that_cannot_succeed_leaves_the_balance_alone() {
     let (mut fake, mut balancer) = stuck();
-    let (moving, mut decommission) = (fake.moving.len(), driver("zeta", Task::Decommission(vec![1, 2, 3])));
+    let moving = fake.moving.len();
+    let mut decommission = driver("zeta", Task::Decommission(vec![1, 2, 3]));
     assert!(reports(
         &beside(&mut fake, &mut balancer, &mut decommission, &State::Incomplete),
         "too few brokers"

@@ -61,7 +61,8 @@ fn stalled_moves_that_only_even_out_hold_up_their_like_and_no_repair() {
     let mut fake = Fake::new(3);
     fake.copied_per_tick = 0;
     let mut driver = driver("one", Task::Balance);
-    (driver.settings.moves_per_broker_max, driver.settings.goals.replace_fenced_after_ms) = (1, Some(0));
+    driver.settings.moves_per_broker_max = 1;
+    driver.settings.goals.replace_fenced_after_ms = Some(0);
     let status = until(&mut fake, &mut driver, |status| status.state == State::Stalled);
     step(&mut fake, &mut driver).unwrap();
     assert_eq!((fake.moving.len(), status.pending_count), (1, 1));
@@ -80,7 +81,8 @@ fn a_repair_that_copies_nothing_holds_up_other_repairs_only_from_a_limit_on() {
     fake.copied_per_tick = 0;
     fake.set_running(3, false);
     let mut driver = driver("one", Task::Balance);
-    (driver.settings.moves_per_broker_max, driver.settings.goals.replace_fenced_after_ms) = (1, Some(0));
+    driver.settings.moves_per_broker_max = 1;
+    driver.settings.goals.replace_fenced_after_ms = Some(0);
     until(&mut fake, &mut driver, |status| !status.in_flight.is_empty());
     assert_eq!(fake.moving.len(), 1);
     until(&mut fake, &mut driver, |status| status.in_flight.len() == 5);
@@ -93,7 +95,8 @@ fn a_repair_that_copies_nothing_holds_up_other_repairs_only_from_a_limit_on() {
 fn a_decommission_that_waits_at_a_hole_names_the_dead_broker_and_the_way_out() {
     for (has_holes, copied_per_tick) in [(true, 0), (false, 0), (true, MIB)] {
         let mut fake = Fake::new(4);
-        (fake.has_holes, fake.copied_per_tick) = (has_holes, copied_per_tick);
+        fake.has_holes = has_holes;
+        fake.copied_per_tick = copied_per_tick;
         fake.set_running(4, false);
         let mut driver = driver("one", Task::Decommission(vec![4]));
         let status = until(&mut fake, &mut driver, |it| it.state == State::Stalled || it.state.is_final());
@@ -113,7 +116,8 @@ fn a_dead_broker_without_a_replacement_is_not_marked() {
 
 #[test]
 fn replicas_in_a_failed_log_dir_are_rebuilt_after_the_delay() {
-    let (mut fake, mut driver) = (with_failed_dir(), driver("one", Task::Balance));
+    let mut fake = with_failed_dir();
+    let mut driver = driver("one", Task::Balance);
     driver.settings.goals.replace_offline_after_ms = Some(10_000);
     (0..10).for_each(|_| drop(step(&mut fake, &mut driver)));
     assert_eq!((under_replicated(&fake), fake.copy_count), (1, 0));

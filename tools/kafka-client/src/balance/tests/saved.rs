@@ -46,7 +46,8 @@ fn a_saved_plan_continues_after_a_crash_after_every_request() {
     finish(&mut undisturbed, &mut following(&saved));
     for at in 1..=undisturbed.request_count {
         let mut fake = Fake::new(3);
-        (fake.fail_at, fake.is_failure_final) = (Some(at), true);
+        fake.fail_at = Some(at);
+        fake.is_failure_final = true;
         finish(&mut fake, &mut following(&saved));
         fake.fail_at = None;
         let status = finish(&mut fake, &mut following(&saved));

@@ -203,7 +203,8 @@ impl Levels<'_, '_, '_> {
     /// What the steps add to the squared counts: per topic, and in all.
     fn unevenness(&self, steps: &[Step]) -> (i64, i64) {
         let topic = |step: &Step| self.units.topics[step.partition];
-        let (mut topics, mut totals) = (0, 0);
+        let mut topics = 0;
+        let mut totals = 0;
         for (index, step) in steps.iter().enumerate() {
             let growth = |counts: &[u32]| i64::from(counts[step.to]) + 1 - i64::from(counts[step.from]);
             topics += growth(self.spread.counts(Some(topic(step))));
@@ -270,7 +271,8 @@ impl Levels<'_, '_, '_> {
 
     /// Takes all steps or none: they may compete for space.
     fn take(&mut self, peak: Peak, path: &[Step]) -> bool {
-        let (start, before) = (self.taken.len(), self.fills(path));
+        let start = self.taken.len();
+        let before = self.fills(path);
         for &step in path {
             if !self.permits(step) {
                 self.undo(start);

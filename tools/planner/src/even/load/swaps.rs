@@ -40,7 +40,8 @@ impl Levels<'_, '_, '_> {
         };
         let mut returns = self.returns(peak, to, if self.may_add_moves { 1 } else { -least_added });
         let width = (RETURNS_COUNT / offers.len()).max(4);
-        let (mut has_traded, mut failures_count) = (false, 0);
+        let mut has_traded = false;
+        let mut failures_count = 0;
         for batch in offers.chunks(BATCH_COUNT) {
             let rank = |&offer: &Step| Some((self.best_trade(peak, offer, &returns, width)?.0, offer));
             let mut ranked: Vec<(f64, Step)> = batch.iter().filter_map(rank).collect();
@@ -94,7 +95,8 @@ impl Levels<'_, '_, '_> {
         let steps =
             self.steps(from, peak.node).filter(|&step| self.units.added_moves(step) <= added_moves_max);
         for step @ Step { partition, .. } in steps {
-            let (topic, amount) = (self.units.topics[partition], self.amount(peak, partition));
+            let topic = self.units.topics[partition];
+            let amount = self.amount(peak, partition);
             let class = &mut returns[(self.units.added_moves(step) + 1) as usize];
             class.push((Some(topic), amount, partition));
             class.extend(self.keeps_topic_even(step).then_some((None, amount, partition)));

@@ -156,7 +156,8 @@ fn run_decommission(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 }
 
 fn preview(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome {
-    let (mut driver, window) = (driver(&task, options)?, window(&task, options)?);
+    let mut driver = driver(&task, options)?;
+    let window = window(&task, options)?;
     let mut cluster = options.cluster()?;
     let snapshot = measure(&mut driver, &mut cluster, window, streams)?;
     check_brokers(&task, &snapshot)?;
@@ -188,7 +189,8 @@ fn preview(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome 
 }
 
 fn execute(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome {
-    let (driver, window) = (driver(&task, options)?, window(&task, options)?);
+    let driver = driver(&task, options)?;
+    let window = window(&task, options)?;
     let mut run = prepare(driver, options)?;
     let snapshot = measure(&mut run.driver, &mut run.cluster, window, streams)?;
     check_brokers(&task, &snapshot)?;
@@ -205,7 +207,8 @@ fn execute(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome 
 
 /// Checks a saved plan and prints the moves that are left of it, and with `--execute` makes them.
 fn follow(path: &str, options: &Options, streams: &mut Streams<'_>) -> Outcome {
-    let (mut driver, saved) = (driver(&Task::Balance, options)?, SavedPlan::load(path)?);
+    let mut driver = driver(&Task::Balance, options)?;
+    let saved = SavedPlan::load(path)?;
     if !options.has("disk-limit") {
         driver.settings.set_disk_limit(saved.disk_percent_max);
     }
@@ -281,7 +284,8 @@ fn measure(
     window: Duration,
     streams: &mut Streams<'_>,
 ) -> Result<Snapshot, Exception> {
-    let (start, mut snapshot) = (Instant::now(), Snapshot::read(cluster)?);
+    let start = Instant::now();
+    let mut snapshot = Snapshot::read(cluster)?;
     if !window.is_zero() {
         streams.note(&format!("Measuring traffic for {} s.\n", window.as_secs_f64()));
         driver.measure(cluster, &snapshot, start.elapsed().as_millis() as u64);

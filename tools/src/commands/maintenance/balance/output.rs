@@ -257,9 +257,10 @@ fn brokers_are(ids: &[i32]) -> String {
 }
 
 fn progress(status: &Status) -> String {
-    let (done, in_flight) = (status.completed_count, status.in_flight.len());
-    let (copied, total) =
-        (size(status.copied_bytes), size(status.copied_bytes.saturating_add(status.remaining_bytes)));
+    let done = status.completed_count;
+    let in_flight = status.in_flight.len();
+    let copied = size(status.copied_bytes);
+    let total = size(status.copied_bytes.saturating_add(status.remaining_bytes));
     let outlook = match status.remaining_ms.map(|ms| ms.div_ceil(1000)) {
         _ if status.state == State::Stalled => ", stalled".to_owned(),
         None => String::new(),
@@ -287,7 +288,8 @@ mod tests {
         let (head, rows) = load_table(&plan);
         assert_eq!((head.len(), rows[0].join("|").as_str()), (6, "3|12|0 -> 4|0 B|-|4"));
         for (load, rate) in [(&mut plan.before[0], 0), (&mut plan.after[0], 1 << 20)] {
-            (load.bytes_per_second, load.leader_bytes_per_second) = (Some(3 << 20), Some(rate));
+            load.bytes_per_second = Some(3 << 20);
+            load.leader_bytes_per_second = Some(rate);
         }
         let (head, rows) = load_table(&plan);
         assert_eq!((head.len(), rows[0][6..].join("|").as_str()), (8, "3.0 MiB/s|0 B/s -> 1.0 MiB/s"));

@@ -40,7 +40,8 @@ impl Run {
     }
 
     fn step_until_end(&mut self, streams: &mut Streams<'_>) -> Outcome {
-        let (start, mut succeeded) = (Instant::now(), Instant::now());
+        let start = Instant::now();
+        let mut succeeded = Instant::now();
         let (why, code) = loop {
             if signals::is_stopped() {
                 break ("Interrupted", INTERRUPTED);

@@ -200,7 +200,8 @@ fn leader(cluster: &Cluster, topic: &str) -> Option<(Connection, usize)> {
 }
 
 fn produce(cluster: &Cluster, topic: &str, number: i64) -> Option<Offset> {
-    let (text, mut batch) = (number.to_string(), BatchBuilder::new(Offset(0)));
+    let text = number.to_string();
+    let mut batch = BatchBuilder::new(Offset(0));
     batch.append(
         Timestamp(1_700_000_000_000 + 10 * number),
         Some(text.as_bytes()),
@@ -214,13 +215,15 @@ fn produce(cluster: &Cluster, topic: &str, number: i64) -> Option<Offset> {
 fn served(cluster: &Cluster, topic: &str) -> Option<Served> {
     let (mut connection, isr_count) = leader(cluster, topic)?;
     let [start, end] = [-2, -1].map(|which| connection.list_offset(topic, 0, Timestamp(which)).ok());
-    let (mut next, end) = (start?.0, end?.0);
+    let mut next = start?.0;
+    let end = end?.0;
     let mut served = Served { records: BTreeMap::new(), is_continuous: true, isr_count };
     while next < end {
         let fetched =
             connection.fetch(topic, 0, next, &FetchOptions { max_wait_ms: 0, ..Default::default() });
         let Some(fetched) = fetched.ok().filter(|it| it.next_offset > next) else {
-            (served.is_continuous, next) = (false, next.plus(1));
+            served.is_continuous = false;
+            next = next.plus(1);
             continue;
         };
         next = fetched.next_offset;

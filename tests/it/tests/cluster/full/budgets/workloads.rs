@@ -50,10 +50,13 @@ pub fn keyed(cluster: &Cluster, mut brokers: Brokers) -> Box<dyn FnMut()> {
 pub fn consumed(cluster: &Cluster, mut brokers: Brokers) -> Box<dyn FnMut()> {
     let topic_id = create(cluster, brokers.node(1), "consumed", KEYED_COUNT, &[1, 2, 3]);
     let mut consumer = Brokers::connect(cluster, "consumer", &client::Security::default());
-    let (mut tens, mut offsets) = (tens(), [1; KEYED_COUNT as usize]);
-    let (mut named, mut session) = (Vec::from_iter(0..KEYED_COUNT), (0, 0));
+    let mut tens = tens();
+    let mut offsets = [1; KEYED_COUNT as usize];
+    let mut named = Vec::from_iter(0..KEYED_COUNT);
+    let mut session = (0, 0);
     Box::new(move || {
-        let (mut unsent, mut missing_count) = (Some(tens()), 10);
+        let mut unsent = Some(tens());
+        let mut missing_count = 10;
         while missing_count > 0 {
             let partitions = named.drain(..).map(|partition| FetchPartition {
                 partition,
@@ -138,7 +141,8 @@ pub fn share(cluster: &Cluster, mut brokers: Brokers) -> Box<dyn FnMut()> {
 /// An OffsetCommit for one partition, with three replicas.
 pub fn commit(cluster: &Cluster, mut brokers: Brokers) -> Box<dyn FnMut()> {
     create(cluster, brokers.node(1), "commit", 1, &[1]);
-    let (coordinator, mut offset) = (brokers.coordinator(GROUP, "commit"), Offset::ZERO);
+    let coordinator = brokers.coordinator(GROUP, "commit");
+    let mut offset = Offset::ZERO;
     let request = protocol::client::list_groups::ListGroupsRequest::default();
     retry("the coordinator loads", || check(brokers.node(coordinator).call_highest(&request)?.error_code));
     Box::new(move || {

@@ -79,8 +79,10 @@ fn a_year_of_uptime_leaks_nothing_and_everything_expires_on_its_day() {
     let (mut steady, mut daily) = connect(&cluster, day_count);
     let mut read_sizes: Vec<usize> = cluster.ids().map(|id| log(&cluster, id).len()).collect();
 
-    let (began, mut measured) = (Instant::now(), Vec::new());
-    let (mut descriptors, mut faults) = (Vec::new(), Vec::new());
+    let began = Instant::now();
+    let mut measured = Vec::new();
+    let mut descriptors = Vec::new();
+    let mut faults = Vec::new();
     for day in 1..=day_count {
         steady.work(clock.now());
         daily.work(&cluster, clock.now());
@@ -139,8 +141,10 @@ fn count(variable: &str, default: i64) -> i64 {
 
 /// Returns the cluster and its admin listeners. Clients and replicas use TLS 1.2.
 fn format() -> (Cluster, Vec<SocketAddr>) {
-    let (key_store, trust_store) = (format!("{STORES}/server.pem"), format!("{STORES}/ca.crt"));
-    let (scram, timeout) = (format!("{SCRAM_MODULE};"), TIMEOUT_MS.to_string());
+    let key_store = format!("{STORES}/server.pem");
+    let trust_store = format!("{STORES}/ca.crt");
+    let scram = format!("{SCRAM_MODULE};");
+    let timeout = TIMEOUT_MS.to_string();
     let mut settings = vec![
         ("listener.security.protocol.map", "PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT"),
         ("ssl.keystore.location", &key_store),

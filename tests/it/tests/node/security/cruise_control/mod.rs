@@ -204,7 +204,9 @@ fn restart_with_reporter(node: &mut Node, keys: &str) {
 
 /// Strimzi's keys, with the PEM values from a directory in place of Secrets.
 fn start_as_strimzi() -> Cluster {
-    let (store, trusted, dir) = (data("server.pem"), data("ca.crt"), data(""));
+    let store = data("server.pem");
+    let trusted = data("ca.crt");
+    let dir = data("");
     let settings = [
         ("listener.security.protocol.map", "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT"),
         ("ssl.keystore.location", &store),
@@ -292,7 +294,9 @@ fn assert_is_complete(reader: &Reader, broker: i32, sizes: [f64; 2]) {
 
 /// A broker's rates include the traffic of the metrics topic.
 fn assert_rates(reader: &Reader, index: usize, sizes: [f64; 2]) {
-    let (broker, batches, size) = (BROKERS[index], f64::from(BATCHES[index]), sizes[index]);
+    let broker = BROKERS[index];
+    let batches = f64::from(BATCHES[index]);
+    let size = sizes[index];
     let of_reporters = |broker, id| reader.total(broker, id, Some("strimzi_cruisecontrol_metrics"));
     let check = |id, topic, expected: f64| {
         let total = reader.total(broker, id, topic);

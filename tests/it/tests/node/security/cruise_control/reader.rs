@@ -39,7 +39,8 @@ impl Reader {
 
     /// Integrates a rate over all rounds after the first.
     pub fn total(&self, broker: i32, id: u8, topic: Option<&str>) -> f64 {
-        let (rounds, key) = (&self.rounds[&broker], (id, topic.map(str::to_owned), None));
+        let rounds = &self.rounds[&broker];
+        let key = (id, topic.map(str::to_owned), None);
         let intervals = rounds.keys().zip(rounds.iter().skip(1));
         intervals.map(|(from, (to, round))| round.get(&key).unwrap_or(&0.0) * (to - from) as f64 / 1e3).sum()
     }
@@ -47,7 +48,8 @@ impl Reader {
     fn add(&mut self, record: &FetchedRecord) {
         let bytes = &mut record.value.as_deref().unwrap();
         let [class, version, id] = take(bytes);
-        let (time, broker) = (i64::from_be_bytes(take(bytes)), i32::from_be_bytes(take(bytes)));
+        let time = i64::from_be_bytes(take(bytes));
+        let broker = i32::from_be_bytes(take(bytes));
         let topic = (class > 0).then(|| {
             let size = i32::from_be_bytes(take(bytes)) as usize;
             String::from_utf8(bytes.split_off(..size).unwrap().to_vec()).unwrap()
