@@ -113,7 +113,7 @@ pub fn unexpected(help: &str, arg: &str) -> String {
 /// The end of a sentence that suggests the nearest of `known`; empty if none is close.
 pub fn suggestion<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     let nearest = kafka_client::warning::nearest(word, known);
-    nearest.map(|name| format!(". Did you mean '{name}'?")).unwrap_or_default()
+    nearest.map_or_default(|name| format!(". Did you mean '{name}'?"))
 }
 
 fn usage(help: &str) -> &str {

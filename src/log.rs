@@ -77,7 +77,7 @@ pub fn init(level: Option<Level>, format: Option<Format>) -> Result<(), String> 
         .map_err(|e| format!("corelog: failed to start the log writer thread: {e}"))?;
     let _ = LOG.set(Log { level, format, writer });
     std::panic::set_hook(Box::new(|panic| {
-        let at = panic.location().map(ToString::to_string).unwrap_or_default();
+        let at = panic.location().map_or_default(ToString::to_string);
         let current = std::thread::current();
         let thread = current.name().unwrap_or_default();
         let why = panic.payload_as_str().unwrap_or_default();

@@ -56,7 +56,7 @@ pub fn parse(text: &[u8]) -> Result<Vec<Entry>, ParseError> {
     if let Some(what) = wide_encoding(text) {
         return Err(ParseError { line: 1, column: 1, what });
     }
-    let text = text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text);
+    let text = text.trim_prefix(BYTE_ORDER_MARK);
     let mut reader = Reader { text, at: 0, line: 1, line_start: 0 };
     let mut entries = Vec::new();
     let mut logical = Vec::new();

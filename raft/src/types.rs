@@ -158,7 +158,7 @@ impl VoterSet {
     /// Returns the voter's endpoints, which are empty for an unknown id.
     #[must_use]
     pub fn endpoints(&self, id: BrokerId) -> Endpoints {
-        self.get(id).map(|voter| voter.endpoints.clone()).unwrap_or_default()
+        self.get(id).map_or_default(|voter| voter.endpoints.clone())
     }
 
     /// Returns a copy in which `voter` replaces the entry with the same key, or `None` if there is no such

@@ -505,7 +505,7 @@ mod tests {
                         }
                         bell.begin_sleep();
                         if !end.has_work() {
-                            sleeper.recv_timeout(std::time::Duration::from_secs(120)).expect("a wake-up");
+                            sleeper.recv_timeout(std::time::Duration::from_mins(2)).expect("a wake-up");
                         }
                         bell.end_sleep();
                     }

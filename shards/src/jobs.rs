@@ -279,7 +279,7 @@ mod tests {
                 JobResult::Untracked
             };
             jobs.run(queue, dir, Box::new(job));
-            assert_eq!(has_run.recv_timeout(Duration::from_secs(60)), Ok(()), "{queue:?} {dir:?}");
+            assert_eq!(has_run.recv_timeout(Duration::from_mins(1)), Ok(()), "{queue:?} {dir:?}");
         }
     }
 
@@ -315,7 +315,7 @@ mod tests {
             };
             jobs.run(queue, None, Box::new(job));
         };
-        let next = || begins.recv_timeout(Duration::from_secs(60));
+        let next = || begins.recv_timeout(Duration::from_mins(1));
         (0..10).for_each(|_| run(JobQueue::Long));
         (0..5).for_each(|_| assert_eq!(next(), Ok(JobQueue::Long)));
         run(JobQueue::Failover);

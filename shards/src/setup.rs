@@ -182,7 +182,7 @@ impl Setup {
             inter_broker: None,
             connections: ConnectionLimits::default(),
             request_size_max: 100 << 20,
-            idle: Some(Duration::from_secs(600)),
+            idle: Some(Duration::from_mins(10)),
             send_buffer: Some(100 << 10),
             receive_buffer: Some(100 << 10),
             backlog: 50,

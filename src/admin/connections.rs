@@ -21,7 +21,7 @@ use tokio::task::JoinHandle;
 
 pub const CONNECTIONS_MAX: usize = 64;
 /// Covers a connection's single request and its response.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 /// How long a connection may stay without a request while another waits for its slot.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(250);
 /// The backoff after a failed accept.

@@ -64,7 +64,7 @@ mod tests {
             text.lines().filter(|line| !line.starts_with('#')).collect::<Vec<_>>().join("; ")
         };
         const FAILED: &str = "node_scrape_collector_success{collector=\"host\"} 0";
-        assert_eq!(scrape(Duration::from_secs(60)), FAILED);
+        assert_eq!(scrape(Duration::from_mins(1)), FAILED);
         let listener = UnixListener::bind(&path).unwrap();
         let server = std::thread::spawn(move || {
             for text in ["node_load1 2\n", "node_load1 2\nnode_lo"] {
@@ -72,8 +72,8 @@ mod tests {
             }
             listener
         });
-        assert_eq!(scrape(Duration::from_secs(60)), format!("node_load1 2; {}", FAILED.replace('0', "1")));
-        assert_eq!(scrape(Duration::from_secs(60)), FAILED);
+        assert_eq!(scrape(Duration::from_mins(1)), format!("node_load1 2; {}", FAILED.replace('0', "1")));
+        assert_eq!(scrape(Duration::from_mins(1)), FAILED);
         let _hung = server.join().unwrap();
         assert_eq!(scrape(Duration::from_millis(20)), FAILED);
         std::fs::remove_file(&path).unwrap();

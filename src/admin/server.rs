@@ -424,7 +424,7 @@ impl Server {
         let lag = self.lag(parts).await;
         let mut history = self.history.lock().await;
         let view = self.take_view(&history, parts).await.map(|view| View { lag, ..view });
-        let filter = view.as_ref().map(|view| self.filter.borrow_mut().filter(view)).unwrap_or_default();
+        let filter = view.as_ref().map_or_default(|view| self.filter.borrow_mut().filter(view));
         let count = view.as_ref().map_or(0, |view| view.topics.len() + view.partitions.len());
         let size_max = BULK_SIZE_MAX + count * BULK_ALLOWANCE_SIZE;
         let mut body = String::from(if is_bulk { "[" } else { "" });

@@ -93,7 +93,7 @@ pub fn parse(name: &str, words: impl Iterator<Item = String>) -> Result<Command,
 
 /// The binary was called through a link that is named like one of Kafka's scripts.
 fn parse_script(name: &str, words: &[String]) -> Result<Command, Exit> {
-    match name.strip_suffix(".sh").unwrap_or(name) {
+    match name.trim_suffix(".sh") {
         "kafka-server-start" => {
             let is_renamed = words.first().is_some_and(|first| first == PROCESS_ARGUMENT);
             let (file, options) = start::parse(&words[usize::from(is_renamed)..], true)?;

@@ -76,7 +76,7 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
         for (line, key, remark) in rows {
             let origin = if key.starts_with("-D") { "environment:" } else { "--override" };
             let location = line.map_or(origin.to_owned(), |line| format!("line {line}:"));
-            let remark = remark.map(|remark| format!(" ({remark})")).unwrap_or_default();
+            let remark = remark.map_or_default(|remark| format!(" ({remark})"));
             let _ = writeln!(report, "  {location} {}{remark}", output::visible(&key));
         }
     };
@@ -100,7 +100,7 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
         report += "Settings of the JVM or of a cloud's SDK without effect (ignored):\n";
     }
     for network::Ignored { name, hint } in ignored {
-        let hint = hint.map(|hint| format!(" ({hint})")).unwrap_or_default();
+        let hint = hint.map_or_default(|hint| format!(" ({hint})"));
         let _ = writeln!(report, "  environment: {}{hint}", output::visible(&name));
     }
     report += &settings.java_report();

@@ -22,8 +22,8 @@ pub const QUANTILES: [(f64, &str, &str); 6] = [
 ];
 
 /// Kafka's histograms forget samples of about this age.
-const QUANTILE_WINDOW: Duration = Duration::from_secs(300);
-const SPACING: Duration = Duration::from_secs(60);
+const QUANTILE_WINDOW: Duration = Duration::from_mins(5);
+const SPACING: Duration = Duration::from_mins(1);
 const RATE_INTERVAL_MIN: Duration = Duration::from_secs(10);
 const VIEWS_MAX: usize = 16;
 
@@ -222,7 +222,7 @@ mod tests {
     #[test]
     fn rates_are_not_measured_against_a_view_of_a_moment_ago() {
         let mut history = History::default();
-        let minute = Duration::from_secs(60);
+        let minute = Duration::from_mins(1);
         let facts = facts(Instant::now() - minute);
         history.keep(view(&facts, Duration::ZERO, 0));
         history.keep(view(&facts, minute, 0));
@@ -237,7 +237,7 @@ mod tests {
             let mut history = History::default();
             history.keep(view(&facts, Duration::from_secs(uptime_s - 3), count));
             let now = view(&facts, Duration::from_secs(uptime_s), count);
-            let before = history.counts_before(drops, &now, Duration::from_secs(900));
+            let before = history.counts_before(drops, &now, Duration::from_mins(15));
             before.rate(&["producer", "no-room"], count as i64, now.at).round()
         };
         assert_eq!([rate(100, 1_000), rate(90_003, 900_000)], [10.0, 10.0]);
@@ -257,7 +257,7 @@ mod tests {
     #[test]
     fn drop_rate_excludes_earlier_producer_evictions() {
         let facts = facts(Instant::now());
-        let minute = Duration::from_secs(60);
+        let minute = Duration::from_mins(1);
         let mut history = History::default();
         history.keep(view(&facts, minute, 1_000));
         let now = view(&facts, 2 * minute, 1_060);

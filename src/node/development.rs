@@ -166,7 +166,7 @@ pub fn welcome(
     // Clients cannot connect to a wildcard address, so the examples use loopback.
     let bootstrap_server = addresses(false, "127.0.0.1").into_iter().next().unwrap_or_default();
     let corelog = output::program();
-    let web = console_url().map(|url| format!("console      {url}\n  ")).unwrap_or_default();
+    let web = console_url().map_or_default(|url| format!("console      {url}\n  "));
     Some(format!(
         "\nCorelog {} is ready, as Apache Kafka {}.\n\n  \
          listens on   {}   (controller: {})\n  \

@@ -46,7 +46,7 @@ pub fn watch(observer: Observer) {
 
 pub fn write() {
     log::requested("thread dump begins", &[("signal", &"SIGQUIT")]);
-    for (message, fields) in OBSERVER.get().map(Observer::activity).unwrap_or_default() {
+    for (message, fields) in OBSERVER.get().map_or_default(Observer::activity) {
         write_line(message, &fields);
     }
     let tasks = fs::read_dir("/proc/self/task").into_iter().flatten().flatten();

@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 
 /// How long the cluster may be unavailable without a warning. Brokers do not all start at the same time.
-pub const GRACE: Duration = Duration::from_secs(120);
-const WARNING_INTERVAL: Duration = Duration::from_secs(300);
+pub const GRACE: Duration = Duration::from_mins(2);
+const WARNING_INTERVAL: Duration = Duration::from_mins(5);
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
-const BACKOFF_MAX: Duration = Duration::from_secs(60);
+const BACKOFF_MAX: Duration = Duration::from_mins(1);
 
 pub struct Retry {
     first_failed_at: Instant,

@@ -35,7 +35,7 @@ pub fn of(key: &str) -> Option<String> {
         return Some("starts with a byte order mark; were two files concatenated?".to_owned());
     }
     // Also finds a key that is spelled like a variable of Kafka's container image.
-    let key = key.strip_prefix("KAFKA_").unwrap_or(key).to_ascii_lowercase().replace(['_', '-'], ".");
+    let key = key.trim_prefix("KAFKA_").to_ascii_lowercase().replace(['_', '-'], ".");
     if key.starts_with("zookeeper.") || REMOVED_KEYS.contains(&key.as_str()) {
         return Some("removed in Kafka 4.0".to_owned());
     }

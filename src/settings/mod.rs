@@ -84,7 +84,7 @@ pub struct UnknownKey<'a> {
 
 /// Whether the value of a key, Kafka's or Corelog's, must not be printed.
 pub fn is_secret(key: &str) -> bool {
-    let key = key.strip_prefix(cruise_control::PRODUCER_PREFIX).unwrap_or(key);
+    let key = key.trim_prefix(cruise_control::PRODUCER_PREFIX);
     keys::broker_key(key).is_some_and(|known| known.is_secret())
         || [ADMIN.users, METRICS.users, console_view::SECRET].contains(&key)
         || [".sasl.jaas.config", ".password", ".keystore.key", ".user.info", ".token"]

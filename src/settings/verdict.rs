@@ -51,7 +51,7 @@ const ANY_LOGIN: &str = "KafkaServer {
 
 pub fn of(config: &StaticConfig, notices: &Notices, dynamic: Option<Dynamic<'_>>, host: Host<'_>) -> Verdict {
     let layers = dynamic.map(|it| Layers::resolve(config, it.cluster, it.broker));
-    let (dynamic, conflict) = layers.map(|it| (it.unsupported, it.ignored)).unwrap_or_default();
+    let (dynamic, conflict) = layers.map_or_default(|it| (it.unsupported, it.ignored));
     let secured = match host {
         Host::This(https) => secure(config, https),
         Host::Other => check_without_files(config).map(|()| config.clone()),

@@ -16,7 +16,7 @@ pub struct RaftRates {
 impl RaftRates {
     pub fn between(before: Option<&CoreReport>, now: &CoreReport, time: Duration) -> Self {
         let commit_times = |report: &CoreReport| report.commit_times_us.clone();
-        let recent = now.commit_times_us.since(&before.map(commit_times).unwrap_or_default());
+        let recent = now.commit_times_us.since(&before.map_or_default(commit_times));
         let [before, now] = [before, Some(now)]
             .map(|report| report.and_then(|it| Some(it.quorum.as_ref()?.counts)).unwrap_or_default());
         let increase = |count: fn(RaftCounts) -> u64| count(now).saturating_sub(count(before)) as f64;

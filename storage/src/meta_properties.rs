@@ -61,7 +61,7 @@ impl MetaProperties {
 
     /// The file's text as Kafka writes it, in the order of Java's hash table.
     pub fn encode(&self, now: Timestamp) -> Vec<u8> {
-        let directory = self.directory_id.map(|id| format!("directory.id={id}\n")).unwrap_or_default();
+        let directory = self.directory_id.map_or_default(|id| format!("directory.id={id}\n"));
         format!(
             "#\n#{}\nnode.id={}\n{directory}version=1\n{}",
             java_date(now),
@@ -73,7 +73,7 @@ impl MetaProperties {
 
     /// The text that `kafka-storage.sh info` prints.
     pub fn summary(&self) -> String {
-        let directory = self.directory_id.map(|id| format!("directory.id={id}, ")).unwrap_or_default();
+        let directory = self.directory_id.map_or_default(|id| format!("directory.id={id}, "));
         format!("{{cluster.id={}, {directory}node.id={}, version=1}}", self.cluster_id, self.node_id)
     }
 }

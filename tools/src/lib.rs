@@ -24,7 +24,7 @@ pub const KAFKA_VERSION: &str = "4.4.0";
 /// The tool of this name, or of this script with or without `.sh`.
 #[must_use]
 pub fn find(name: &str) -> Option<&'static Tool> {
-    let script = name.strip_suffix(".sh").unwrap_or(name);
+    let script = name.trim_suffix(".sh");
     help::all().find(|tool| tool.name == name || tool.script.trim_end_matches(".sh") == script)
 }
 

@@ -22,7 +22,7 @@ pub const DUPLICATE: &str = "two disks hold this image; power off and detach one
 pub const LOADER_DIR: &str = "/run/loader";
 const STATE: &str = "/run/loader/grub/grubenv";
 const FLAGS: libc::c_ulong = libc::MS_NOEXEC | libc::MS_NOSUID | libc::MS_NODEV | libc::MS_NOATIME;
-const WAIT: Duration = Duration::from_secs(60);
+const WAIT: Duration = Duration::from_mins(1);
 
 pub struct BootDisk {
     pub disk: Disk,

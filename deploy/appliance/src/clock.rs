@@ -21,8 +21,8 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 pub const HOLD_FILE: &str = "/run/retention-hold";
 const SYNC_WAIT: Duration = Duration::from_secs(30);
 const SURVEY_INTERVAL: Duration = Duration::from_secs(30);
-const RECORD_INTERVAL: Duration = Duration::from_secs(60);
-const REPORT_INTERVAL: Duration = Duration::from_secs(300);
+const RECORD_INTERVAL: Duration = Duration::from_mins(1);
+const REPORT_INTERVAL: Duration = Duration::from_mins(5);
 
 pub struct Clock {
     time: TrustedTime,

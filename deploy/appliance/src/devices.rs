@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 /// USB storage appears a second after its driver is loaded.
 const QUIET: Duration = Duration::from_secs(2);
-const SETTLE_MAX: Duration = Duration::from_secs(60);
+const SETTLE_MAX: Duration = Duration::from_mins(1);
 
 #[derive(Default)]
 pub struct Drivers {

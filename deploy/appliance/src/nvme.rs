@@ -8,7 +8,7 @@ use fleet::server::lock;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-const INTERVAL: Duration = Duration::from_secs(60);
+const INTERVAL: Duration = Duration::from_mins(1);
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// By bit of the page's first byte.
 const WARNINGS: [&str; 6] = [

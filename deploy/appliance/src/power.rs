@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 pub const OFF: libc::c_int = libc::RB_POWER_OFF;
 pub const REBOOT: libc::c_int = libc::RB_AUTOBOOT;
 /// After a trial's deadline, the time for an orderly reboot before the machine is reset.
-const TRIAL_GRACE: Duration = Duration::from_secs(60);
+const TRIAL_GRACE: Duration = Duration::from_mins(1);
 /// Longer than the broker and the disks may take to stop.
-const REBOOT_GRACE: Duration = Duration::from_secs(600);
+const REBOOT_GRACE: Duration = Duration::from_mins(10);
 
 static REQUEST: AtomicI32 = AtomicI32::new(0);
 static TRIAL_TIMEOUT_SECONDS: AtomicU32 = AtomicU32::new(600);

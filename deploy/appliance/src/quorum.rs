@@ -21,9 +21,9 @@ use std::time::{Duration, Instant};
 /// The argument with which init runs itself as that child.
 pub const COMMAND: &str = "probe-quorum";
 /// Covers a switch port that spanning tree still blocks.
-const UNREACHABLE_WAIT: Duration = Duration::from_secs(60);
+const UNREACHABLE_WAIT: Duration = Duration::from_mins(1);
 const TIMEOUT: Duration = Duration::from_secs(5);
-const CHILD_TIMEOUT: Duration = Duration::from_secs(300);
+const CHILD_TIMEOUT: Duration = Duration::from_mins(5);
 const CONTROLLER_ENDPOINTS: i8 = 2;
 
 type Props = BTreeMap<String, String>;

@@ -14,7 +14,7 @@ use crate::xfs::{self, DATA};
 use crate::{devices, inventory, job, status};
 use std::time::{Duration, Instant};
 
-const REPORT_INTERVAL: Duration = Duration::from_secs(300);
+const REPORT_INTERVAL: Duration = Duration::from_mins(5);
 
 pub struct Recovery<'a> {
     boot_disk: String,

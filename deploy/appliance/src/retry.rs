@@ -5,9 +5,9 @@
 use std::time::{Duration, Instant};
 
 const BACKOFF_MIN: Duration = Duration::from_secs(10);
-const BACKOFF_MAX: Duration = Duration::from_secs(600);
+const BACKOFF_MAX: Duration = Duration::from_mins(10);
 /// The least time since the previous restart, for the second and the third.
-const RESTART_GAPS: [Duration; 2] = [Duration::from_secs(600), Duration::from_secs(3_600)];
+const RESTART_GAPS: [Duration; 2] = [Duration::from_mins(10), Duration::from_hours(1)];
 
 /// A scan is due when the block devices change, and otherwise with backoff.
 #[derive(Default)]

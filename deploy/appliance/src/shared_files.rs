@@ -66,7 +66,7 @@ fn references(config: &Config) -> Vec<String> {
 }
 
 fn is_end(rest: &str) -> bool {
-    let rest = rest.strip_prefix('/').unwrap_or(rest);
+    let rest = rest.trim_prefix('/');
     rest.is_empty() || rest.starts_with(|c: char| c.is_whitespace() || ",;}\"'".contains(c))
 }
 

@@ -24,13 +24,13 @@ const WATCHDOG: Duration = Duration::from_secs(30);
 /// A trial succeeds with a ping this long after the broker became ready.
 const TRIAL_HEALTHY_MIN: Duration = Duration::from_secs(5);
 const TRIAL_EXITS_MAX: u32 = 3;
-const BACKOFF_MAX: Duration = Duration::from_secs(60);
+const BACKOFF_MAX: Duration = Duration::from_mins(1);
 const STOP_TIMEOUT: Duration = Duration::from_secs(330);
 const TRIAL_STOP_TIMEOUT: Duration = Duration::from_secs(30);
 /// A process that outlives SIGKILL for this long is stuck in a driver, and holds the log directories' locks.
-const KILL_TIMEOUT: Duration = Duration::from_secs(300);
+const KILL_TIMEOUT: Duration = Duration::from_mins(5);
 const SCAN_INTERVAL: Duration = Duration::from_secs(5);
-const REPORT_INTERVAL: Duration = Duration::from_secs(300);
+const REPORT_INTERVAL: Duration = Duration::from_mins(5);
 
 /// Prints why the broker is down, when the cause changes and every five minutes.
 #[derive(Default)]

@@ -16,10 +16,10 @@ use std::time::Duration;
 
 pub const DATA: &str = "/data";
 pub const META: &str = "meta.properties";
-pub const TIMEOUT: Duration = Duration::from_secs(120);
+pub const TIMEOUT: Duration = Duration::from_mins(2);
 /// For operations whose duration grows with the disk.
-const LONG_TIMEOUT: Duration = Duration::from_secs(6 * 3_600);
-const CLASSIFY_TIMEOUT: Duration = Duration::from_secs(600);
+const LONG_TIMEOUT: Duration = Duration::from_hours(6);
+const CLASSIFY_TIMEOUT: Duration = Duration::from_mins(10);
 /// The exit code of xfs_repair for a journal that has to be replayed first.
 const DIRTY_JOURNAL: Option<i32> = Some(2);
 

@@ -90,7 +90,7 @@ fn round(setup: &Setup, mount: &Path, value: Option<&str>) -> io::Result<Figures
         io::Result::Ok([frozen?, other?])
     })?;
     let mut figures = vec![("max_ms", max_ms), ("frozen_ms", frozen_ms)];
-    figures.extend(probe.end().map(|probe| probe.beside(&figures)).unwrap_or_default());
+    figures.extend(probe.end().map_or_default(|probe| probe.beside(&figures)));
     running.discard()?;
     std::fs::remove_dir_all(frozen_dir)?;
     if frozen_ms < FREEZE.as_millis() as f64 / 2.0 {

@@ -263,11 +263,10 @@ fn table(lines: &[(&Line, Option<Pair>)], folder: &str) -> String {
             table.push(cells![line.label, "not measured", "not measured"]);
             continue;
         };
-        let label =
-            line.label.replace("{rate}", &pair.origin["rate"].as_f64().map(number).unwrap_or_default());
+        let label = line.label.replace("{rate}", &pair.origin["rate"].as_f64().map_or_default(number));
         let [corelog, kafka] = pair.figures.map(|figure| show(figure, line.unit));
         let collector = if pair.is_of_zgc { " (ZGC)" } else { "" };
-        let length = pair.seconds.map(|seconds| format!(" × {} s", number(seconds))).unwrap_or_default();
+        let length = pair.seconds.map_or_default(|seconds| format!(" × {} s", number(seconds)));
         let rounds = format!("[{}{length}]({folder}/{})", pair.rounds, line.page());
         table.push(cells![label, corelog, kafka + collector, rounds]);
     }
@@ -313,7 +312,7 @@ fn name_once(described: impl Iterator<Item = (String, String)>) -> String {
     let mut groups = pages::group(described);
     groups.sort_by_key(|(subjects, _)| std::cmp::Reverse(subjects.len()));
     let mut groups = groups.into_iter();
-    let first = groups.next().map(|(_, description)| description).unwrap_or_default();
+    let first = groups.next().map_or_default(|(_, description)| description);
     let list = |subjects: &[String]| match subjects {
         [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
         _ => subjects.concat(),

@@ -334,7 +334,7 @@ fn beside(
     loud.iter().map(|(load, _)| load).chain([&small_load]).try_for_each(|load| nodes.check(&load.topic))?;
 
     let mut figures = QUANTILES.map(|(name, _, quantile)| (name, small.quantile_ms(quantile))).to_vec();
-    figures.extend(probed.map(|probed| probed.beside(&figures)).unwrap_or_default());
+    figures.extend(probed.map_or_default(|probed| probed.beside(&figures)));
     figures.push(("held_percent", 100.0 * small.requests_per_second() / SMALL_RATE));
     if let Some(flood) = flood {
         figures.push(("neighbour_requests_per_s", flood.requests_per_second()));

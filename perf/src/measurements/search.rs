@@ -175,7 +175,7 @@ fn search(admin: SocketAddr, route: &str, is_over: &AtomicBool) -> io::Result<f6
         let page: Value = serde_json::from_str(&http_get(admin, &format!("{route}{cursor}"))?)?;
         passed += page["passedOffsets"].as_u64().unwrap_or(0);
         found += page["entries"].as_array().map_or(0, Vec::len);
-        cursor = page["cursor"].as_str().map(|cursor| format!("&cursor={cursor}")).unwrap_or_default();
+        cursor = page["cursor"].as_str().map_or_default(|cursor| format!("&cursor={cursor}"));
         if !page["warnings"][0].is_null() || (cursor.is_empty() && std::mem::take(&mut found) != 1) {
             return Err(io::Error::other(format!("{route} did not find exactly one record: {page}")));
         }

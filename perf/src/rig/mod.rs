@@ -106,7 +106,7 @@ pub(crate) fn alternating<T: Copy>(rounds: usize, sides: &[T]) -> impl Iterator<
 pub(crate) fn http_get(admin: SocketAddr, path: &str) -> io::Result<String> {
     let mut stream = TcpStream::connect(admin)?;
     let mut response = String::new();
-    stream.set_read_timeout(Some(Duration::from_secs(60)))?;
+    stream.set_read_timeout(Some(Duration::from_mins(1)))?;
     stream.write_all(
         format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").as_bytes(),
     )?;

@@ -345,7 +345,7 @@ fn range(values: &[f64]) -> String {
         (Some(middle), [low, .., high]) => {
             format!("{} ({}..{})", number(middle), number(*low), number(*high))
         }
-        (middle, _) => middle.map(number).unwrap_or_default(),
+        (middle, _) => middle.map_or_default(number),
     }
 }
 

@@ -94,7 +94,7 @@ pub fn jaas_file() -> Result<Option<jaas::File>, String> {
     let Some(location) = properties.get("java.security.auth.login.config") else { return Ok(None) };
     // Java also accepts `==path`, which means that no other JAAS file is read.
     let location = location.trim_start_matches('=');
-    let path = location.strip_prefix("file:").unwrap_or(location);
+    let path = location.trim_prefix("file:");
     let failed = |cause: &dyn std::fmt::Display| format!("JAAS file {path} (KAFKA_OPTS): {cause}");
     let bytes = std::fs::read(path).map_err(|error| failed(&error))?;
     jaas::File::parse(path, &String::from_utf8_lossy(&bytes), &properties)

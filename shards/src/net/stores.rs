@@ -31,7 +31,7 @@ use crate::sys::thread::lock;
 const LOGGED_COUNT_MAX: u64 = 10;
 /// How long before a CRL expires the warnings start, and how often they repeat.
 const CRL_NOTICE_S: i64 = 24 * 3600;
-const WARNING_INTERVAL: Duration = Duration::from_secs(3600);
+const WARNING_INTERVAL: Duration = Duration::from_hours(1);
 /// The client of `__remote_log_metadata` in logs and metrics, if it has its own stores.
 pub(super) const REMOTE_LOG_CLIENT: &str = "remote-log-metadata";
 

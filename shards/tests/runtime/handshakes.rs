@@ -69,7 +69,7 @@ fn tls_clients_that_connect_at_once_are_spread_over_threads() {
     let mut clients: Vec<_> = (0..COUNT).map(connect).collect();
     // Connections are accepted in order, so all have their thread once the last has its response.
     for (socket, session) in clients.iter_mut().rev() {
-        socket.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+        socket.set_read_timeout(Some(Duration::from_mins(1))).unwrap();
         session.handshake(socket).unwrap();
     }
     eventually("the shards have all connections", || connections_count(&node) == COUNT);

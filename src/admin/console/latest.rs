@@ -53,6 +53,6 @@ mod tests {
         assert_eq!(latest.get(Duration::ZERO, move || blocked.recv().unwrap()), None);
         assert_eq!(latest.get(Duration::from_millis(10), || 2), None);
         unblock.send(1).unwrap();
-        assert_eq!(latest.get(Duration::from_secs(60), || 1), Some(1));
+        assert_eq!(latest.get(Duration::from_mins(1), || 1), Some(1));
     }
 }

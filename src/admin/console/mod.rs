@@ -50,7 +50,7 @@ const NODE_THREADS_COUNT_MAX: usize = 2;
 const BODY_SIZE_MAX: usize = 2 << 20;
 /// The timeout for reading the body, and separately for getting a thread.
 const WAIT_MAX: Duration = Duration::from_secs(10);
-const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
+const EXPIRY_INTERVAL: Duration = Duration::from_mins(1);
 
 pub struct Service {
     console: Arc<Console>,

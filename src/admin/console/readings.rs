@@ -262,7 +262,7 @@ fn growth(before: &PartitionReport, after: &PartitionReport) -> (u64, u64) {
 }
 
 fn times_of(core: &CoreReport, key: ApiKey) -> Histogram {
-    core.apis.iter().find(|(other, _)| *other == key).map(|(_, api)| api.times.clone()).unwrap_or_default()
+    core.apis.iter().find(|(other, _)| *other == key).map_or_default(|(_, api)| api.times.clone())
 }
 
 pub fn silent(core: usize) -> Failure {

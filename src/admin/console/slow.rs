@@ -125,7 +125,7 @@ pub fn problems(
     }
     let problems = shown.iter().map(|it| {
         let culprits = it.culprits(query).filter(|names| names != it.cause);
-        let culprits = culprits.map(|names| format!(" ({names})")).unwrap_or_default();
+        let culprits = culprits.map_or_default(|names| format!(" ({names})"));
         problem(
             format!("Node {node_id} has slow requests: {}{culprits}", it.cause),
             it.text(now_ms),

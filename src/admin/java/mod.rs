@@ -275,7 +275,7 @@ impl Port {
                 format!("opens{}, read-only, {security}", second.unwrap_or_default())
             }
             State::Http(http, Sharing::Within(keys)) => {
-                let of_owner = owner(own, &self.address).map(Security::of_listener).unwrap_or_default();
+                let of_owner = owner(own, &self.address).map_or_default(Security::of_listener);
                 let Security { has_login, has_tls } = http.security();
                 let both = Security {
                     has_login: has_login || of_owner.has_login,

@@ -37,9 +37,9 @@ const CALL_SIZE_MAX: usize = 64 << 10;
 const PARSED_SIZE_MAX: usize = 64 * CALL_SIZE_MAX;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Until the next call has arrived in full. Java closes its idle connections after 15 seconds.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 /// From the end of a call until its result is sent.
-const CALL_TIMEOUT: Duration = Duration::from_secs(60);
+const CALL_TIMEOUT: Duration = Duration::from_mins(1);
 /// Bounds the results in flight whose size grows with the partition count. Further queries wait.
 const QUERIES_MAX: usize = 8;
 

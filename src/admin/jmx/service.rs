@@ -30,7 +30,7 @@ const CONNECTOR_NAME: &str = "jmxrmi";
 /// Beyond this, the session that was unused for the longest time ends. Its client logs in again.
 pub const SESSIONS_MAX: usize = 1024;
 /// A Java client makes a call every minute.
-const SESSION_TIMEOUT: Duration = Duration::from_secs(600);
+const SESSION_TIMEOUT: Duration = Duration::from_mins(10);
 const NOTIFICATION_WAIT_MAX: Duration = Duration::from_secs(30);
 /// At most one failed authentication is logged in this time.
 const FAILURE_LOG_INTERVAL: Duration = Duration::from_secs(1);
@@ -229,7 +229,7 @@ async fn respond_from(snapshot: &Snapshot, read: &Read) -> Vec<u8> {
             let pattern = Pattern::of(name);
             let candidates = match snapshot.find(name) {
                 _ if pattern.has_wildcard() => &snapshot.beans[..],
-                found => found.map(std::slice::from_ref).unwrap_or_default(),
+                found => found.map_or_default(std::slice::from_ref),
             };
             let is_selected = |bean: &&MBean| {
                 pattern.matches(bean.domain(), &bean.keys())

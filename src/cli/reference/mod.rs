@@ -52,7 +52,7 @@ Kafka ignores them, so they can stay in a shared file.
         };
         mode.to_owned()
     };
-    let code = |name: Option<&str>| name.map(|name| format!("`{name}`")).unwrap_or_default();
+    let code = |name: Option<&str>| name.map_or_default(|name| format!("`{name}`"));
     body += &section("Broker and controller", &keys::BROKER, Some(("Update mode", &update)));
     body += &section("Broker, dynamic only", &keys::DYNAMIC_ONLY, None);
     body +=
@@ -84,7 +84,7 @@ fn section(title: &str, table: &Table, extra: Option<Column>) -> String {
         };
         let internal = if key.internal { " (internal)" } else { "" };
         let kind = key.kind.name().to_lowercase();
-        let cell = extra.map(|(_, cell)| format!(" {} |", cell(key))).unwrap_or_default();
+        let cell = extra.map_or_default(|(_, cell)| format!(" {} |", cell(key)));
         text += &format!("| `{}`{internal} | {} | {kind} | {default} |{cell}\n", key.name, treatment(key));
     }
     text

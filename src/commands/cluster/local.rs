@@ -47,7 +47,7 @@ pub(super) const STOP_REQUEST: &str = "stop";
 const INCOMPLETE: &str = ".incomplete";
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(5);
-const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
+const JOIN_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The options of `cluster start`.
 #[derive(Debug, Default, PartialEq)]
@@ -102,7 +102,7 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
     let (client_file, security) = load_client(spec)?;
     let first = load(&folders[0], &spec.overrides)?;
     for key in first.unknown_keys() {
-        let hint = key.hint.map(|hint| format!("; {hint}")).unwrap_or_default();
+        let hint = key.hint.map_or_default(|hint| format!("; {hint}"));
         output::print_error(&output::visible(&format!("corelog: unknown setting {}{hint}", key.printable)));
     }
     let count = folders.len();

@@ -263,7 +263,7 @@ fn exit_code(findings: &[Finding]) -> u8 {
 fn text(findings: &[Finding]) -> String {
     let mut text = String::new();
     for Finding { check, subject, status, found, advice } in findings {
-        let subject = subject.as_ref().map(|subject| format!(" of {subject}")).unwrap_or_default();
+        let subject = subject.as_ref().map_or_default(|subject| format!(" of {subject}"));
         let _ =
             writeln!(text, "{:8} {}", status.name(), output::visible(&format!("{check}{subject}: {found}")));
         if let Some(Advice { why, change }) = advice {

@@ -162,7 +162,7 @@ impl Report {
     }
 
     pub fn to_text(&self) -> String {
-        let mut text = self.cluster.as_ref().map(|(line, _)| visible(line) + "\n\n").unwrap_or_default();
+        let mut text = self.cluster.as_ref().map_or_default(|(line, _)| visible(line) + "\n\n");
         for (severity, heading, _) in SECTIONS.into_iter().filter(|it| self.of(it.0).next().is_some()) {
             let _ = writeln!(text, "{heading}:");
             for finding in self.of(severity) {

@@ -199,7 +199,7 @@ fn storage_options(command: &str, words: &[String]) -> Result<Vec<(char, String)
                 let &(_, _, short, takes_value) = option;
                 let rest = letters.as_str();
                 if takes_value || rest.is_empty() || rest.starts_with('=') {
-                    break (option, (!rest.is_empty()).then(|| rest.strip_prefix('=').unwrap_or(rest)));
+                    break (option, (!rest.is_empty()).then(|| rest.trim_prefix('=')));
                 }
                 options.push((short, String::new()));
             }

@@ -87,7 +87,7 @@ pub fn slow_requests(report: &Value, options: &Options) -> String {
     }
     parts.retain(|part| !part.is_empty());
     if parts.is_empty() {
-        let cause = options.cause.map(|it| format!(" with the cause {it}")).unwrap_or_default();
+        let cause = options.cause.map_or_default(|it| format!(" with the cause {it}"));
         let period = if options.last_s.is_some() { " in this period" } else { "" };
         return format!("No slow requests{cause} on {}{period}.\n", nodes(report));
     }

@@ -39,7 +39,7 @@ struct Reader<'a> {
 
 /// An empty file is an empty mapping.
 pub fn parse(text: &str) -> Result<Node, Remark> {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    let text = text.trim_prefix('\u{feff}');
     // The parser takes a NUL for the end of the text.
     if let Some(at) = text.find('\0') {
         return Err((1 + text[..at].matches('\n').count(), "a NUL byte; this is not text".to_owned()));

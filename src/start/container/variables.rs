@@ -106,7 +106,7 @@ fn unescape(value: &str) -> Result<String, &'static str> {
         is_escaped = c == '\\' && !is_escaped;
     }
     let entries = properties::parse(line.as_bytes()).map_err(|_| "\\u needs four hexadecimal digits")?;
-    Ok(entries.into_iter().next().map(|entry| entry.value).unwrap_or_default())
+    Ok(entries.into_iter().next().map_or_default(|entry| entry.value))
 }
 
 /// Names the replacement for a variable that is not a config key.

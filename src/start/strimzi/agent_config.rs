@@ -57,7 +57,7 @@ pub fn read(pod: &Pod) -> Result<Props, String> {
 }
 
 fn load_tls(config: &Props, secret: &str) -> Result<Arc<ListenerTls>, String> {
-    let namespace = config.get("namespace").map(|name| format!("{name}/")).unwrap_or_default();
+    let namespace = config.get("namespace").map_or_default(|name| format!("{name}/"));
     let mut props = Props::new();
     let mut set = |key: &str, value: &str| props.insert(key.to_owned(), value.to_owned());
     set("config.providers", "secrets");

@@ -45,7 +45,7 @@ Exit code: 0 if the probe passes or the node stopped cleanly, otherwise 1.
 
 const SYSTEM_PROPERTIES: &str = "STRIMZI_JAVA_SYSTEM_PROPERTIES";
 /// The kubelet normally ends a probe earlier.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(60);
+const PROBE_TIMEOUT: Duration = Duration::from_mins(1);
 
 #[derive(Debug, PartialEq)]
 pub struct Args {

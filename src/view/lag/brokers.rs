@@ -27,7 +27,7 @@ const THREADS_COUNT_MAX: usize = 8;
 /// The maximum number of partitions per request, so that one request does not occupy the leader's event loop
 /// for long.
 const REQUEST_PARTITIONS_COUNT_MAX: usize = 500;
-const FAILURE_LOG_INTERVAL: Duration = Duration::from_secs(300);
+const FAILURE_LOG_INTERVAL: Duration = Duration::from_mins(5);
 
 pub type PartitionId = (Arc<str>, i32);
 

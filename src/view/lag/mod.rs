@@ -26,7 +26,7 @@ const SCRAPE_WAIT_MAX: Duration = Duration::from_secs(1);
 /// How long a result is reused.
 const INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// An older result is not reported.
-const AGE_MAX: Duration = Duration::from_secs(300);
+const AGE_MAX: Duration = Duration::from_mins(5);
 
 pub struct Monitor {
     series_max: usize,

@@ -27,7 +27,7 @@ const DOWNLOADS_COUNT_MAX: usize = 128;
 /// A segment is marked as slow when one of its downloads takes this long, and stays marked until a download
 /// is faster.
 const SLOW: Duration = Duration::from_secs(2);
-const SLOW_EXPIRY: Duration = Duration::from_secs(600);
+const SLOW_EXPIRY: Duration = Duration::from_mins(10);
 const PREEMPTION_INTERVAL: Duration = Duration::from_millis(100);
 
 pub struct Admission {

@@ -43,7 +43,7 @@ const SHARED_READS_MAX: u64 = 1024;
 const SEGMENT_READS_COUNT: u32 = 4;
 const PENDING_WRITES_MAX: u64 = 16_384;
 const DELETES_IN_FLIGHT_MAX: usize = 16;
-const CACHE_IDLE: Duration = Duration::from_secs(60);
+const CACHE_IDLE: Duration = Duration::from_mins(1);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// A segment that looks corrupt is loaded again after this time, in case it was corrupted in transit or has
 /// been restored.

@@ -66,7 +66,7 @@ impl BootNote {
     /// Whether `.lock` has the id of a different boot.
     pub fn is_pending(&self, disk: &dyn Disk) -> io::Result<bool> {
         let text = self.read(disk)?.unwrap_or_default();
-        let id = text.strip_suffix(&[RECOVERING]).unwrap_or(&text);
+        let id = text.trim_suffix(&[RECOVERING]);
         Ok(!id.is_empty() && id != self.boot.as_bytes())
     }
 

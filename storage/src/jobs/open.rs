@@ -721,7 +721,7 @@ fn finish_interrupted(disk: &dyn Disk, dir: &Path, entries: &[DirEntry], is_clea
         }
     }
     for name in swaps {
-        let to = name.strip_suffix(names::SWAP).unwrap_or(name);
+        let to = name.trim_suffix(names::SWAP);
         // In order, since the next attempt deletes the segments between those that are left.
         disk.sync_dir(dir)?;
         disk.rename(&dir.join(name), &dir.join(to))?;

@@ -32,7 +32,7 @@ const FILES: [&str; 4] = ["by-kind.yml", "by-domain.yml", "default-format.yml", 
 const LARGE_FILE: &str = "many-topics.yml";
 /// The series of the agents and of their JVM start like this.
 const OF_PROCESS: [&str; 8] = ["com_sun_", "java_", "jdk_", "jmimpl", "jmx", "jolokia", "jvm_", "process_"];
-const WAIT_MAX: Duration = Duration::from_secs(300);
+const WAIT_MAX: Duration = Duration::from_mins(5);
 
 /// The values of series, and the types of `# TYPE NAME`.
 type Lines = BTreeMap<String, String>;

@@ -98,7 +98,7 @@ pub fn run(words: &[&str], is_full: bool) -> u32 {
     };
     for (shards, backend) in ways {
         let settings = [("corelog.shards", *shards), ("corelog.runtime", *backend)];
-        let only = words.first().map(|w| vec!["--only", *w]).unwrap_or_default();
+        let only = words.first().map_or_default(|w| vec!["--only", *w]);
         for list in &lists {
             let node = with_settings(list, &settings, |settings| Node::up("answers", settings));
             report.check(&format!("{list}, {shards} shards {backend}"), || call(&node, list, &only));

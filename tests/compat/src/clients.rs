@@ -158,7 +158,7 @@ fn killed(node: &mut Node, client: &Client, codec: &str, count: u32, kill_at: i6
 
 /// Waits until the log ends at `end` or later. False if the producer exits first.
 fn produces_until(producer: &mut Child, node: &Node, topic: &str, end: i64) -> Result<bool, String> {
-    let deadline = Instant::now() + Duration::from_secs(600);
+    let deadline = Instant::now() + Duration::from_mins(10);
     while probe::end_offset(node.address(), topic).unwrap_or(0) < end {
         if let Ok(Some(_)) = producer.try_wait() {
             return Ok(false);

@@ -17,7 +17,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 const TOPIC: &str = "shown";
-const WAIT_MAX: Duration = Duration::from_secs(120);
+const WAIT_MAX: Duration = Duration::from_mins(2);
 
 /// Ranges for the metrics that cannot be equal, by a substring of the name.
 const RANGES: [(&str, RangeInclusive<f64>); 7] = [

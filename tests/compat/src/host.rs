@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 /// The version that Corelog is compared with.
 pub const KAFKA_VERSION: &str = "4.4.0";
-pub const KAFKA_START_MAX: Duration = Duration::from_secs(240);
+pub const KAFKA_START_MAX: Duration = Duration::from_mins(4);
 
 /// The implementation that a node runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

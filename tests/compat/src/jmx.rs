@@ -18,7 +18,7 @@ const MESSAGES: &str = "kafka.server:type=BrokerTopicMetrics,name=MessagesInPerS
 const REMOTE: &str = "-Dcom.sun.management.jmxremote";
 /// The password `hunter2`, as a JVM rewrites its file.
 const HASHED: &str = "c2FsdA== 5TiWNWzZHRRZOLIW0Pr8BLdy8jqaBSsQL5hw7XUi0Bnoj/6S9o9+PC6swFUGfdZZzt8+QTtQucZuOTYuGqxxKQ== SHA3-512";
-const WAIT_MAX: Duration = Duration::from_secs(120);
+const WAIT_MAX: Duration = Duration::from_mins(2);
 
 /// Returns how many checks failed.
 pub fn run() -> u32 {

@@ -18,7 +18,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 const VERSIONS: [(&str, &str); 3] = [("3.6", "3.6.2"), ("3.9", "3.9.1"), ("4.4", "4.4.0")];
-const WAIT_MAX: Duration = Duration::from_secs(180);
+const WAIT_MAX: Duration = Duration::from_mins(3);
 const SECRET: &str = "hunter2";
 const LOGIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
 const SMALL: [(&str, &str); 4] = [

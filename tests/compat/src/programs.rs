@@ -17,7 +17,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 /// How long a program may take in all.
-const WAIT_MAX: Duration = Duration::from_secs(1200);
+const WAIT_MAX: Duration = Duration::from_mins(20);
 
 /// An application that `programs/run` starts by name.
 struct Program {

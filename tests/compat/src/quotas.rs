@@ -121,7 +121,7 @@ fn load(host: &Host) -> Result<ClientSamples, Error> {
     let batch = &batch.finish().to_vec();
     // A new connection goes to the shard with the fewest, so four connections cover four shards.
     let connect = |client_id, count| -> Result<Vec<Connection>, Error> {
-        (0..count).map(|_| Connection::connect(host.address(), client_id, Duration::from_secs(60))).collect()
+        (0..count).map(|_| Connection::connect(host.address(), client_id, Duration::from_mins(1))).collect()
     };
     let producers = connect(LIMITED, SHARDS)?;
     let consumers = connect(LIMITED, SHARDS)?;

@@ -84,7 +84,7 @@ pub struct Client(Connection);
 impl Client {
     fn at(node: &Node) -> Client {
         Client(
-            Connection::connect(node.address(), "rounds", Duration::from_secs(60)).expect("the node serves"),
+            Connection::connect(node.address(), "rounds", Duration::from_mins(1)).expect("the node serves"),
         )
     }
 

@@ -48,7 +48,7 @@ impl Tool {
 
     /// Waits for this exit code, and returns both output streams.
     pub fn finish(mut self, code: i32) -> String {
-        let status = poll(Duration::from_secs(240), || self.process.try_wait().expect("it is a child"));
+        let status = poll(Duration::from_mins(4), || self.process.try_wait().expect("it is a child"));
         assert_eq!(status.expect("the tool exits").code(), Some(code));
         self.printed()
     }

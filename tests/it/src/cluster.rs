@@ -240,7 +240,7 @@ pub fn poll<T>(timeout: Duration, mut attempt: impl FnMut() -> Option<T>) -> Opt
 
 /// Polls for a value, and panics after a minute.
 pub fn eventually<T>(what: &str, attempt: impl FnMut() -> Option<T>) -> T {
-    poll(Duration::from_secs(60), attempt).unwrap_or_else(|| panic!("never saw that {what}"))
+    poll(Duration::from_mins(1), attempt).unwrap_or_else(|| panic!("never saw that {what}"))
 }
 
 /// Polls for a condition, and panics after a minute.

@@ -25,7 +25,7 @@ pub struct Members {
 impl Members {
     pub fn start(node: &Node) -> Self {
         let mut connection =
-            Connection::connect(node.address(), "members", Duration::from_secs(60)).expect("the node serves");
+            Connection::connect(node.address(), "members", Duration::from_mins(1)).expect("the node serves");
         node.tool(&format!("topics --create --topic {TOPIC} --partitions 2"));
         for group in ["counter", "stopped"] {
             // Creating the internal topics first gives the group the same epochs in every run.

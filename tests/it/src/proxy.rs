@@ -59,7 +59,7 @@ impl Proxy {
 fn serve(near: &TcpStream, node: i32, port: u16, faults: &Weak<Faults>) -> io::Result<()> {
     let mut head = [0; 64];
     near.peek(&mut head)?;
-    let client_id = head.get(14..14 + usize::from(head[13])).map(String::from_utf8_lossy).unwrap_or_default();
+    let client_id = head.get(14..14 + usize::from(head[13])).map_or_default(String::from_utf8_lossy);
     let caller = client_id.strip_prefix("node-").and_then(|id| id.parse().ok()).unwrap_or(-1);
     let far = &TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
     std::thread::scope(|scope| {

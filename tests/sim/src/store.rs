@@ -197,7 +197,7 @@ impl Object {
 
     #[must_use]
     pub fn index(&self, kind: IndexKind) -> Bytes {
-        self.indexes.as_ref().map(|indexes| indexes[kind as usize].clone()).unwrap_or_default()
+        self.indexes.as_ref().map_or_default(|indexes| indexes[kind as usize].clone())
     }
 
     /// `None` if a local file cannot be read.

@@ -50,7 +50,7 @@ pub fn result(result: &Result<Value, Failure>) -> &str {
 /// The end of `detail` for a move of dead letters, which may have written fewer than its request lists.
 pub fn moved(result: &Result<Value, Failure>) -> String {
     let Ok(response) = result else { return String::new() };
-    response.get("moved").map(|moved| format!(" moved={}", text("", moved))).unwrap_or_default()
+    response.get("moved").map_or_default(|moved| format!(" moved={}", text("", moved)))
 }
 
 fn text(key: &str, value: &Value) -> String {

@@ -79,7 +79,7 @@ impl Config {
             .chain(advertised.filter_map(|it| it.host.as_deref()))
             .chain([admin_host]);
         let (mode, bootstrap) = choose(config, get(LISTENER).filter(|name| !name.is_empty()))?;
-        let data_dir = node.log_dirs.first().map(Into::into).unwrap_or_default();
+        let data_dir = node.log_dirs.first().map_or_default(Into::into);
         let schema_registry =
             SchemaRegistry::configure(SCHEMA_REGISTRY_PREFIX, &get).map_err(ConfigError::invalid_config)?;
         let has_oauth_over_plain =

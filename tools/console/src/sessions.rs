@@ -12,12 +12,12 @@ use std::time::{Duration, Instant};
 const SESSIONS_COUNT_MAX: usize = 128;
 /// Keeps one user from displacing all others.
 const USER_SESSIONS_COUNT_MAX: usize = 8;
-const SESSION_IDLE_MAX: Duration = Duration::from_secs(3600);
-const SESSION_AGE_MAX: Duration = Duration::from_secs(12 * 3600);
+const SESSION_IDLE_MAX: Duration = Duration::from_hours(1);
+const SESSION_AGE_MAX: Duration = Duration::from_hours(12);
 /// After this time without a request, connections and cached data are released.
-pub const RELEASE_AFTER: Duration = Duration::from_secs(300);
+pub const RELEASE_AFTER: Duration = Duration::from_mins(5);
 
-const ATTEMPTS_WINDOW: Duration = Duration::from_secs(60);
+const ATTEMPTS_WINDOW: Duration = Duration::from_mins(1);
 const ACCOUNT_ATTEMPTS_COUNT_MAX: usize = 10;
 /// All users of a tunnel or a proxy share one address.
 const ADDRESS_ATTEMPTS_COUNT_MAX: usize = 200;
@@ -148,7 +148,7 @@ mod tests {
         let mut sessions = Sessions::default();
         (0..2).for_each(|number| sessions.insert(session(start, number, "a")));
         assert!(sessions.touch(start + SESSION_IDLE_MAX, &id(0)).is_none());
-        let half_hours = (1..100).map(|count| start + Duration::from_secs(1800) * count);
+        let half_hours = (1..100).map(|count| start + Duration::from_mins(30) * count);
         assert_eq!(half_hours.take_while(|now| sessions.touch(*now, &id(1)).is_some()).count(), 23);
         assert!(!sessions.expire(start));
     }

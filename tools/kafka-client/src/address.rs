@@ -18,8 +18,8 @@ impl<'a> Address<'a> {
         };
         let (listener, rest) = text.split_once("://").unwrap_or(("", text));
         let (host, port) = rest.rsplit_once(':')?;
-        let host = host.strip_prefix('[').unwrap_or(host);
-        let host = host.strip_suffix(']').unwrap_or(host);
+        let host = host.trim_prefix('[');
+        let host = host.trim_suffix(']');
         let is_valid =
             is_name(listener, "") && is_name(host, ":") && port.bytes().all(|b| b.is_ascii_digit());
         let host = if host.is_empty() { "localhost" } else { host };

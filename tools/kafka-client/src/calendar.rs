@@ -102,7 +102,7 @@ pub fn duration(text: &str) -> Result<i64, Exception> {
     };
     let (sign, body) = match text.strip_prefix('-') {
         Some(body) => (-1, body),
-        None => (1, text.strip_prefix('+').unwrap_or(text)),
+        None => (1, text.trim_prefix('+')),
     };
     let body = body.strip_prefix(['P', 'p']).filter(|body| !body.is_empty()).ok_or_else(wrong)?;
     let mut ms = 0.0;

@@ -55,7 +55,7 @@ pub fn entries(path: &str) -> Result<Vec<Entry>, Exception> {
     let is_latin1 = Encoding::of(&bytes) == Encoding::Unmarked;
     if is_latin1 {
         let lines = bytes.split_inclusive(|byte| *byte == b'\n');
-        bytes = lines.flat_map(|line| line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(line)).copied().collect();
+        bytes = lines.flat_map(|line| line.trim_prefix(BYTE_ORDER_MARK)).copied().collect();
     }
     let is_misread = is_latin1 && str::from_utf8(&bytes).is_ok();
     let entries =

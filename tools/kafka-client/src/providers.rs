@@ -63,7 +63,7 @@ fn resolve_with(props: &mut Props, mut read: Cache) -> Result<(), ConfigError> {
 }
 
 fn named(props: &Props) -> Result<HashMap<String, Provider>, ConfigError> {
-    let names = props.get(PROVIDERS).map(|names| names.as_str()).unwrap_or_default();
+    let names = props.get(PROVIDERS).map_or_default(|names| names.as_str());
     let mut providers = HashMap::new();
     for name in names.split(',').filter(|name| !name.is_empty()) {
         let key = format!("{PROVIDERS}.{name}.class");

@@ -49,7 +49,7 @@ pub fn warn(text: &str) {
 
 /// Returns ` Did you mean NAME?` with the closest name in `known`, or an empty string if none is close.
 pub fn did_you_mean<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> String {
-    nearest(word, known).map(|name| format!(" Did you mean {name}?")).unwrap_or_default()
+    nearest(word, known).map_or_default(|name| format!(" Did you mean {name}?"))
 }
 
 /// Bounds the copy of its warnings that a thread keeps for `take`.

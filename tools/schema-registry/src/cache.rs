@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 const ENTRIES_MAX: usize = 512;
 const SIZE_BYTES_MAX: usize = 64 << 20;
 /// An id changes its schema only when the registry is reset. The old schema serves until the new one loads.
-const REFRESH_AGE: Duration = Duration::from_secs(300);
+const REFRESH_AGE: Duration = Duration::from_mins(5);
 const FAILURE_AGE_MAX: Duration = Duration::from_secs(30);
 const OUTAGE_BACKOFF: Duration = Duration::from_secs(2);
 

@@ -6,7 +6,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::sync::mpsc::{Receiver, channel};
 
-const LONG: Duration = Duration::from_secs(60);
+const LONG: Duration = Duration::from_mins(1);
 
 /// Returns the URL and the requests. `respond` maps the number of a request to a status and a body.
 fn serve(respond: impl Fn(usize) -> (u16, String) + Send + 'static) -> (String, Receiver<String>) {

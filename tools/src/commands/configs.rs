@@ -283,8 +283,7 @@ fn process(options: &Options, entities: &Entities<'_>, streams: &mut Streams<'_>
 /// The configs of `--add-config` and `--add-config-file`.
 fn added(options: &Options) -> Result<BTreeMap<String, String>, Exception> {
     let mut out = options.value("add-config-file").map_or(Ok(Props::new()), kafka_client::files::props)?;
-    let mut pairs =
-        options.value("add-config").map(|text| split_outside_brackets(text, ',')).unwrap_or_default();
+    let mut pairs = options.value("add-config").map_or_default(|text| split_outside_brackets(text, ','));
     while pairs.len() > 1 && pairs.last().is_some_and(|pair| pair.is_empty()) {
         pairs.pop();
     }

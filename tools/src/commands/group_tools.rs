@@ -178,7 +178,7 @@ pub fn connect(options: &Options) -> Result<Cluster, EarlyExit> {
 pub fn coordinator(cluster: &mut Cluster, group: &str, gap: &str) -> Result<String, Exception> {
     let id = cluster.coordinator(Route::Group(group))?;
     let node = cluster.nodes()?.into_iter().find(|node| node.id == id);
-    Ok(node.map(|node| format!("{}:{}{gap}({id})", node.host, node.port)).unwrap_or_default())
+    Ok(node.map_or_default(|node| format!("{}:{}{gap}({id})", node.host, node.port)))
 }
 
 /// A table without the `hidden` columns. Each column is as wide as its widest cell, and at least as `head`

@@ -304,7 +304,7 @@ fn add(
 fn listeners(config: &Props) -> Result<Vec<(String, String, u16)>, EarlyExit> {
     let mut known: Vec<(String, String, u16)> = Vec::new();
     for key in ["listeners", "advertised.listeners"] {
-        let text = config.get(key).map(String::as_str).unwrap_or_default();
+        let text = config.get(key).map_or_default(String::as_str);
         for listener in text.split(',').map(str::trim).filter(|listener| !listener.is_empty()) {
             let parts = listener.split_once("://").and_then(|(name, address)| {
                 let (host, port) = address.rsplit_once(':')?;

@@ -17,10 +17,10 @@ use tls::Context;
 
 pub const HANDSHAKES_MAX: usize = 32;
 pub const REQUESTS_MAX: usize = 4;
-pub const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+pub const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 /// Allows for writing a slot on a slow USB stick.
-pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(600);
-const LOG_INTERVAL: Duration = Duration::from_secs(60);
+pub const RESPONSE_TIMEOUT: Duration = Duration::from_mins(10);
+const LOG_INTERVAL: Duration = Duration::from_mins(1);
 
 struct Server<'a> {
     context: &'a Context,

@@ -17,10 +17,10 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 
 const INTERVAL: Duration = Duration::from_secs(2);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
-const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
+const WRITE_TIMEOUT: Duration = Duration::from_mins(1);
 /// The writes that may follow each other at once. The second half is kept for warnings and errors.
 const BURST: u32 = 60;
-const REFILL_INTERVAL: Duration = Duration::from_secs(120);
+const REFILL_INTERVAL: Duration = Duration::from_mins(2);
 /// WDIOF_CARDRESET
 const WATCHDOG_RESET: u32 = 0x20;
 
@@ -83,7 +83,7 @@ pub fn load(partition: Result<String, String>) -> Loaded {
 impl Loaded {
     pub fn start_saving(self, store: &Arc<Store>) {
         let state = lock(&STATE);
-        let rollbacks = state.previous.as_ref().map(|saved| saved.rollbacks.clone()).unwrap_or_default();
+        let rollbacks = state.previous.as_ref().map_or_default(|saved| saved.rollbacks.clone());
         let headline = panic::headline(&state.panic);
         drop(state);
         headline
@@ -362,7 +362,7 @@ mod tests {
         let start = Instant::now();
         let mut budget = Budget { writes: 0, refilled: start };
         assert_eq!([INTERVAL, REFILL_INTERVAL].map(|wait| budget.spend(start + wait, false)), [false, true]);
-        let later = start + Duration::from_secs(86_400);
+        let later = start + Duration::from_hours(24);
         assert_eq!((0..100).filter(|_| budget.spend(later, true)).count(), BURST as usize);
     }
 }

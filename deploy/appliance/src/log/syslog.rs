@@ -17,7 +17,7 @@ const IDLE: Duration = Duration::from_millis(200);
 const TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_BACKOFF: Duration = Duration::from_secs(5);
 /// A new connection follows changes of the server's address, and ends one that is silently dead.
-const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
+const CONNECTION_AGE_MAX: Duration = Duration::from_mins(5);
 const BATCH_LINES_MAX: usize = 64;
 
 static SERVER: Mutex<Option<Server>> = Mutex::new(None);

@@ -22,7 +22,7 @@ pub const COMMAND: &str = "management";
 pub const SERVE: &str = "serve";
 pub const CHECK: &str = "check";
 pub const FETCH: &str = "fetch";
-const TIMEOUT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// `addresses` are the listener for [`SERVE`], and the URLs for [`FETCH`].
 pub fn command(task: &str, settings: &Settings, addresses: &[String]) -> Result<Command, String> {

@@ -44,7 +44,7 @@ const TICK: Duration = Duration::from_secs(1);
 const FETCH_TIMEOUT: Duration = Duration::from_secs(90);
 const BACKOFF: Duration = Duration::from_secs(30);
 /// Longer than the broker may take to stop.
-const RESTART_TIMEOUT: Duration = Duration::from_secs(600);
+const RESTART_TIMEOUT: Duration = Duration::from_mins(10);
 
 static NODE: OnceLock<Node> = OnceLock::new();
 

@@ -199,9 +199,9 @@ impl Node {
         Status {
             boot_id: facts.boot_id,
             version: self.store.version().into(),
-            update_id: self.store.running.as_ref().map(|manifest| manifest.id.clone()).unwrap_or_default(),
+            update_id: self.store.running.as_ref().map_or_default(|manifest| manifest.id.clone()),
             config_id: facts.config_id,
-            previous_id: previous.map(|manifest| manifest.id.clone()).unwrap_or_default(),
+            previous_id: previous.map_or_default(|manifest| manifest.id.clone()),
             is_rolled_back: state.returned == Some(self.store.slot),
             restarts_count: facts.restarts_count,
             cluster_id: facts.cluster_id,

@@ -31,7 +31,7 @@ impl Default for Settings {
     fn default() -> Settings {
         let (trust, key, public_keys, url, url_trust) = Default::default();
         let listener = format!(":{}", fleet::DEFAULT_PORT);
-        let timeout = Duration::from_secs(600);
+        let timeout = Duration::from_mins(10);
         Settings { trust, key, listener, public_keys, url, url_trust, timeout }
     }
 }

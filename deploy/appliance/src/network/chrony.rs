@@ -9,7 +9,7 @@ use crate::os::{self, Context};
 use std::time::{Duration, Instant};
 
 const RESTART_BACKOFF: Duration = Duration::from_secs(10);
-const SYNC_TIMEOUT: Duration = Duration::from_secs(60);
+const SYNC_TIMEOUT: Duration = Duration::from_mins(1);
 
 #[derive(Default)]
 pub struct Chrony {

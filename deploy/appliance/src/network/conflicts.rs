@@ -15,7 +15,7 @@ const PROBES_COUNT: u8 = 3;
 const ANNOUNCEMENTS_COUNT: u8 = 2;
 const SEND_INTERVAL: Duration = Duration::from_secs(1);
 /// Spanning tree's longest delay, with a margin.
-const SETTLE_TIME: Duration = Duration::from_secs(60);
+const SETTLE_TIME: Duration = Duration::from_mins(1);
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// Long enough for one host to take an address before the other probes again.
 const TIE_BREAK: Duration = Duration::from_secs(6);

@@ -12,7 +12,7 @@ const LINK_WAIT: Duration = Duration::from_secs(10);
 /// Spanning tree blocks a new link for 30 seconds.
 const RESPONSE_WAIT: Duration = Duration::from_secs(45);
 /// A switch that boots slowly must not make a stand-in port permanent.
-const STAND_IN_MAX: Duration = Duration::from_secs(3_600);
+const STAND_IN_MAX: Duration = Duration::from_hours(1);
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Port {

@@ -87,7 +87,7 @@ impl Settings {
             }
             "network.search" => self.search = list(value, host).ok_or("needs domain names")?,
             _ => {
-                let key = key.strip_prefix("network.").unwrap_or(key);
+                let key = key.trim_prefix("network.");
                 let is_name = |name: &str| is_word(name, "-") && !["ipv6", "bond", "vlan"].contains(&name);
                 let (name, key) = key.split_once('.').filter(|(name, _)| is_name(name)).unwrap_or(("", key));
                 let count = self.networks.len();

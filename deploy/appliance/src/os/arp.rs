@@ -123,7 +123,7 @@ mod tests {
             if let Some(sender) = socket.senders().first() {
                 return *sender;
             }
-            assert!(start.elapsed() < Duration::from_secs(60), "no packet arrives");
+            assert!(start.elapsed() < Duration::from_mins(1), "no packet arrives");
         }
     }
 

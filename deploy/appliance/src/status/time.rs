@@ -14,7 +14,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 /// chronyd's shortest regular interval.
 const INTERVAL: Duration = Duration::from_secs(64);
 const RETRY_INTERVAL: Duration = Duration::from_secs(16);
-const SILENCE_MAX: Duration = Duration::from_secs(600);
+const SILENCE_MAX: Duration = Duration::from_mins(10);
 const OFFSET_SECONDS_MAX: f64 = 10.0;
 
 static TIME: Mutex<Time> = Mutex::new(Time { hold: None, samples: Vec::new(), silent_since: None });

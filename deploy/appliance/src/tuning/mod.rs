@@ -35,7 +35,7 @@ const WAKE_LATENCY_MICROS_MAX: i32 = 10;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A driver may still be setting up its queues when it reports the link, so a second pass follows.
 const POLLS_TO_SECOND_PASS: u8 = 5;
-const FIRST_PASS_TIMEOUT: Duration = Duration::from_secs(60);
+const FIRST_PASS_TIMEOUT: Duration = Duration::from_mins(1);
 /// A change of a disk's queue waits for the requests in flight.
 const DISK_TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -76,8 +76,7 @@ pub fn path_of(key: &str) -> Result<String, &'static str> {
         Some(("sysctl", _)) => Err("is not the name of a sysctl"),
         Some(("sysfs", name)) => {
             let path = if name.contains('/') { name.into() } else { name.replace('.', "/") };
-            let is_name =
-                |part: &str| part == "*" || is_word(part.strip_suffix('*').unwrap_or(part), "._-:+");
+            let is_name = |part: &str| part == "*" || is_word(part.trim_suffix('*'), "._-:+");
             path.split('/').all(is_name).then(|| format!("sys/{path}")).ok_or("is not a path below /sys")
         }
         _ => Err("is not a known key"),

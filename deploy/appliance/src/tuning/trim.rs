@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 const INTERVAL_SECONDS: u32 = 7 * 24 * 3_600;
 /// Before the first pass and after a failed one. The broker has usually loaded its logs and caught up by
 /// then.
-const DELAY: Duration = Duration::from_secs(1_800);
+const DELAY: Duration = Duration::from_mins(30);
 const BYTES_PER_SECOND: u64 = 1 << 30;
 const STEP_SIZE: u64 = 256 << 20;
 const EXTENT_SIZE_MIN: u64 = 1 << 20;

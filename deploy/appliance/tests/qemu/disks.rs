@@ -66,7 +66,7 @@ fn used_node(disks: &[(&str, &str)]) -> (Machine, SocketAddr) {
 }
 
 fn fetch(address: SocketAddr, partition: i32) -> Result<Vec<String>, Error> {
-    let mut connection = Connection::connect(address, "appliance", Duration::from_secs(60))?;
+    let mut connection = Connection::connect(address, "appliance", Duration::from_mins(1))?;
     let fetched = connection.fetch("orders", partition, Offset(0), &FetchOptions::default())?;
     Ok(fetched.records.iter().map(|record| format!("{record:?}")).collect())
 }
@@ -130,7 +130,7 @@ fn clock_a_month_ahead_deletes_nothing_until_the_hold_is_over() {
 fn time_server_a_month_ahead_deletes_nothing() {
     let rack = Rack::start(None);
     rack.servers.has_dhcp.store(true, Ordering::Relaxed);
-    *rack.servers.time_lead.lock().unwrap() = Duration::from_secs(30 * 24 * 3_600);
+    *rack.servers.time_lead.lock().unwrap() = Duration::from_hours(720);
     LazyLock::force(&SEED);
     let mut machine =
         Machine::new(&format!("{} -device virtio-net-pci,netdev=cable0,romfile={SCSI}", rack.options));

@@ -57,7 +57,7 @@ fn retry<T, E: std::fmt::Debug>(mut attempt: impl FnMut() -> Result<T, E>) -> T 
 }
 
 fn connect(address: SocketAddr) -> Connection {
-    Connection::connect(address, "appliance", Duration::from_secs(60)).unwrap()
+    Connection::connect(address, "appliance", Duration::from_mins(1)).unwrap()
 }
 
 /// Writes records that are synced before they are acknowledged.

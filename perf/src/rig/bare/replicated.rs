@@ -293,7 +293,7 @@ mod tests {
         for _ in 0..3 {
             client.write_all(request.bytes()).unwrap();
             for follower in &mut followers {
-                follower.stream.set_read_timeout(Some(std::time::Duration::from_secs(60))).unwrap();
+                follower.stream.set_read_timeout(Some(std::time::Duration::from_mins(1))).unwrap();
                 follower.stream.read_exact(&mut vec![0; 8 + request.batch_size()]).unwrap();
             }
         }

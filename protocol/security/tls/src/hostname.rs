@@ -38,8 +38,7 @@ pub fn matches(certificate: &X509Certificate<'_>, host: &ServerName<'_>, may_use
 }
 
 fn matches_pattern(pattern: &str, host: &str) -> bool {
-    let [pattern, host] =
-        [pattern, host].map(|name| name.strip_suffix('.').unwrap_or(name).to_ascii_lowercase());
+    let [pattern, host] = [pattern, host].map(|name| name.trim_suffix('.').to_ascii_lowercase());
     let (Some((label_pattern, domain)), Some((label, host_domain))) =
         (pattern.split_once('.'), host.split_once('.'))
     else {

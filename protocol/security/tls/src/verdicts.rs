@@ -35,7 +35,7 @@ fn verify(mut chain: Vec<Certificate>, crls: &str) -> Result<(), String> {
     let trust = Trust { certificates: Vec::from_iter(chain.pop()), crls, load_error: None };
     let verifier =
         Verifier::new(trust, &settings, aws_lc_rs::default_provider().signature_verification_algorithms);
-    let now = UnixTime::since_unix_epoch(Duration::from_secs(1_800_000_000));
+    let now = UnixTime::since_unix_epoch(Duration::from_hours(500000));
     verifier.verify_client_cert(&chain[0], &chain[1..], now).map(drop).map_err(|error| error.to_string())
 }
 

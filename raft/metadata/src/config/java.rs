@@ -37,7 +37,7 @@ pub fn list_text<T: AsRef<str>>(elements: &[T]) -> String {
 
 /// A decimal integer with an optional sign.
 pub fn parse_long(text: &str) -> Option<i64> {
-    let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
+    let digits = text.trim_prefix(['+', '-']);
     if digits.is_empty() || !digits.bytes().all(|b| b.is_ascii_digit()) {
         return None;
     }
@@ -48,13 +48,13 @@ pub fn parse_long(text: &str) -> Option<i64> {
 /// Java's hexadecimal form is not read.
 pub fn parse_double(text: &str) -> Option<f64> {
     let text = trim(text);
-    let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
+    let unsigned = text.trim_prefix(['+', '-']);
     let negative = text.starts_with('-');
     let value = match unsigned {
         "NaN" => f64::NAN,
         "Infinity" => f64::INFINITY,
         _ => {
-            let number = unsigned.strip_suffix(['f', 'F', 'd', 'D']).unwrap_or(unsigned);
+            let number = unsigned.trim_suffix(['f', 'F', 'd', 'D']);
             let mantissa = number.split(['e', 'E']).next().unwrap_or_default();
             let plain = number.bytes().all(|b| b.is_ascii_digit() || b".eE+-".contains(&b));
             if !plain || mantissa.contains(['+', '-']) || !mantissa.bytes().any(|b| b.is_ascii_digit()) {

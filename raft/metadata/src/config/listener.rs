@@ -132,9 +132,9 @@ fn parse_endpoint(text: &str, protocols: &ProtocolMap) -> Result<Endpoint, Strin
     let unreadable = || format!("Unable to parse {text} to a broker endpoint");
     let (name, address) = java::trim(text).rsplit_once("://").ok_or_else(unreadable)?;
     let (host, port) = address.rsplit_once(':').ok_or_else(unreadable)?;
-    let host = host.strip_prefix('[').unwrap_or(host);
-    let host = host.strip_suffix(']').unwrap_or(host);
-    let digits = port.strip_prefix('-').unwrap_or(port);
+    let host = host.trim_prefix('[');
+    let host = host.trim_suffix(']');
+    let digits = port.trim_prefix('-');
     if digits.is_empty() || !digits.bytes().all(|b| b.is_ascii_digit()) || !host.chars().all(is_host_char) {
         return Err(unreadable());
     }

@@ -66,7 +66,7 @@ pub enum Verdict {
 /// Checks one layer of dynamic configs. `file` is the static config.
 #[must_use]
 pub fn find(file: &Props, layer: &Props, scope: Scope) -> Vec<Unsupported> {
-    let ignored = file.get(IGNORED_KEY).map(|text| java::split_list(text)).unwrap_or_default();
+    let ignored = file.get(IGNORED_KEY).map_or_default(|text| java::split_list(text));
     let check = |(name, text): (&String, &String)| {
         let (why, verdict) = match access_reason(name, text) {
             None => (other_reason(file, name, text)?, Verdict::Warn),

@@ -265,8 +265,8 @@ fn parse_address(text: &str) -> Address {
         _ => text,
     };
     let Some((host, port)) = rest.rsplit_once(':') else { return Address::Bad };
-    let host = host.strip_prefix('[').unwrap_or(host);
-    let host = host.strip_suffix(']').unwrap_or(host);
+    let host = host.trim_prefix('[');
+    let host = host.trim_suffix(']');
     let is_number = !port.is_empty() && port.bytes().all(|b| b.is_ascii_digit());
     if !is_number || !host.chars().all(is_host_char) {
         return Address::Bad;
@@ -290,7 +290,7 @@ pub fn parse_duration_ms(text: &str) -> Option<u64> {
     let upper = text.to_ascii_uppercase();
     let (negated, body) = match upper.strip_prefix('-') {
         Some(rest) => (true, rest),
-        None => (false, upper.strip_prefix('+').unwrap_or(&upper)),
+        None => (false, upper.trim_prefix('+')),
     };
     let body = body.strip_prefix('P')?;
     let (days, time) = match body.split_once('T') {

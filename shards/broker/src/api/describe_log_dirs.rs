@@ -154,7 +154,7 @@ fn list_strays(cx: &mut Cx<'_>, with_ends: bool) -> Outcome {
             let strays = Some(found.into_iter().map(describe).collect());
             DescribeLogDirsResult { error_code: 0, strays, ..offline(dir) }
         });
-        let invalid_certificates = stores.map(|it| it.invalid_certificates()).unwrap_or_default().into();
+        let invalid_certificates = stores.map_or_default(|it| it.invalid_certificates()).into();
         let response = DescribeLogDirsResponse { throttle_time_ms, ..Default::default() };
         DescribeLogDirsResponse { results: results.collect(), invalid_certificates, ..response }
             .encode(out, version)

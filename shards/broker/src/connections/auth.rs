@@ -355,7 +355,7 @@ impl Auth {
                 error_message: Some(message.into()),
                 ..Default::default()
             };
-            Verdict::Fail { response: head.map(|head| frame(head, &body)).unwrap_or_default(), cause, user }
+            Verdict::Fail { response: head.map_or_default(|head| frame(head, &body)), cause, user }
         };
         let listener = node.authentication.listener(&node.listener(client.listener).name);
         let State::Exchange { mechanism, exchange, lookup, .. } = &mut self.state else {

@@ -100,7 +100,7 @@ impl Authentication {
     #[must_use]
     pub fn listener(&self, name: &str) -> Arc<Listener> {
         let found = self.config.listeners.iter().find(|(known, _)| known == name);
-        found.map(|(_, listener)| Arc::clone(listener)).unwrap_or_default()
+        found.map_or_default(|(_, listener)| Arc::clone(listener))
     }
 
     #[must_use]

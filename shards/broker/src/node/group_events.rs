@@ -61,7 +61,7 @@ impl GroupEvents {
     /// From the oldest on.
     #[must_use]
     pub fn of(&self, group: &str) -> Vec<GroupEvent> {
-        self.groups.get(group).map(|(_, events)| events.iter().cloned().collect()).unwrap_or_default()
+        self.groups.get(group).map_or_default(|(_, events)| events.iter().cloned().collect())
     }
 
     fn remove(&mut self, group: &str) -> Option<(Arc<str>, VecDeque<GroupEvent>)> {

@@ -231,7 +231,7 @@ fn timestamp_of(disk: &dyn Disk, path: &Path, id: SnapshotId) -> io::Result<Time
     let mut head = vec![0; file.len()?.min(HEAD_BYTES_MAX) as usize];
     let len = storage::file::read_full(&*file, &mut head, 0)?;
     let batch = BatchView::parse(&head[..len]).ok();
-    let controls = batch.map(|batch| control::of_batch(&batch)).unwrap_or_default();
+    let controls = batch.map_or_default(|batch| control::of_batch(&batch));
     Ok(controls
         .iter()
         .find_map(|control| match control {

@@ -205,7 +205,7 @@ impl SharePartition {
             copies_records: self.settings.copies_records,
             is_full: false,
             group: Arc::clone(&self.group),
-            topic: turn.node.topic(key.topic).map(|it| Arc::clone(&it.name)).unwrap_or_default(),
+            topic: turn.node.topic(key.topic).map_or_default(|it| Arc::clone(&it.name)),
             partition: key.partition.to_string(),
             rules: ValidateRules { now: turn.now.wall, ..topic.rules },
         };
@@ -362,7 +362,7 @@ impl SharePartition {
                 turn.node.metrics.share.dead_letters_dropped += attempt.letters.len() as u64;
                 let fields = [
                     ("topic", self.settings.dead_letter_topic.clone()),
-                    ("offset", attempt.letters.first().map(|it| it.offset.to_string()).unwrap_or_default()),
+                    ("offset", attempt.letters.first().map_or_default(|it| it.offset.to_string())),
                     ("count", attempt.letters.len().to_string()),
                     ("reason", reason.to_owned()),
                 ];

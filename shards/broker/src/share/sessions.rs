@@ -67,7 +67,7 @@ impl Sessions {
             }
             _ => {}
         }
-        let before = known.map(|session| Arc::clone(&session.shared.partitions)).unwrap_or_default();
+        let before = known.map_or_default(|session| Arc::clone(&session.shared.partitions));
         let before_count = before.len();
         let others_count = self.partitions_count - before.len();
         let (partitions, added) = match &update {

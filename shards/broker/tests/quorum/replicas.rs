@@ -124,7 +124,7 @@ fn fetch(offset: i64, epoch: i32, wait_ms: i32, bytes_max: i32) -> FetchRequest<
 fn fetched(rig: &mut Rig, request: &FetchRequest<'_>) -> (i16, i64, i64, Vec<u8>) {
     let response = rig.request(18, request);
     let row = &response.responses[0].partitions[0];
-    let records = row.records.as_ref().map(|records| records.to_vec()).unwrap_or_default();
+    let records = row.records.as_ref().map_or_default(|records| records.to_vec());
     (row.error_code, row.high_watermark, row.snapshot_id.end_offset, records)
 }
 

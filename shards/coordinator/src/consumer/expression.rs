@@ -406,7 +406,7 @@ impl Translation<'_> {
             "alnum", "alpha", "ascii", "blank", "cntrl", "digit", "graph", "lower", "print", "punct",
             "space", "upper", "word", "xdigit",
         ];
-        if !NAMES.contains(&name.strip_prefix('^').unwrap_or(&name)) {
+        if !NAMES.contains(&name.trim_prefix('^')) {
             return Err("invalid character class range");
         }
         self.rest.nth(name.len() + 2);

@@ -148,8 +148,8 @@ impl Group {
         MemberFields {
             id: id.to_owned(),
             instance_id: info.and_then(|info| info.instance_id.as_deref()).map(str::to_owned),
-            client_id: info.map(|info| info.client_id.to_string()).unwrap_or_default(),
-            client_host: info.map(|info| info.client_host.to_string()).unwrap_or_default(),
+            client_id: info.map_or_default(|info| info.client_id.to_string()),
+            client_host: info.map_or_default(|info| info.client_host.to_string()),
         }
     }
 

@@ -297,7 +297,7 @@ fn classic_record(
     let protocol = votes.into_iter().max_by_key(|(_, votes)| *votes).map(|(protocol, _)| protocol);
     let member = |(id, info): (&String, &std::sync::Arc<MemberInfo>)| {
         let subscribed = protocols(info).into_iter().find(|known| Some(&known.name) == protocol.as_ref());
-        let subscription = subscribed.map(|protocol| protocol.metadata).unwrap_or_default();
+        let subscription = subscribed.map_or_default(|protocol| protocol.metadata);
         let version = embedded::version(&subscription).unwrap_or(0);
         // The next generation assigns the rest of the member's target.
         let mut owned = Partitions::new();

@@ -134,8 +134,8 @@ impl Group {
         MemberFields {
             id: id.to_owned(),
             instance_id: None,
-            client_id: info.map(|info| info.client_id.to_string()).unwrap_or_default(),
-            client_host: info.map(|info| info.client_host.to_string()).unwrap_or_default(),
+            client_id: info.map_or_default(|info| info.client_id.to_string()),
+            client_host: info.map_or_default(|info| info.client_host.to_string()),
         }
     }
 

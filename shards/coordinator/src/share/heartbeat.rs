@@ -213,7 +213,7 @@ fn check_member(group: &Group, world: &World<'_>, request: &Request) -> Result<(
 fn info(before: Option<&MemberInfo>, client: &Client, request: &Request) -> MemberInfo {
     let subscribed_topic_names = match &request.subscribed_topic_names {
         Some(names) => BTreeSet::from_iter(names).into_iter().cloned().collect(),
-        None => before.map(|before| before.subscribed_topic_names.clone()).unwrap_or_default(),
+        None => before.map_or_default(|before| before.subscribed_topic_names.clone()),
     };
     MemberInfo {
         rack_id: request.rack_id.clone().or_else(|| before?.rack_id.clone()),
@@ -338,7 +338,7 @@ fn reconcile(groups: &mut Groups, world: &World<'_>, name: &str, id: &str, has_n
     };
     // The target may be older than the subscription, or than the deletion of a topic.
     let topics = subscribed_ids(info, world);
-    let mut assigned = group.target(id).map(|target| (**target).clone()).unwrap_or_default();
+    let mut assigned = group.target(id).map_or_default(|target| (**target).clone());
     assigned.retain(|topic, _| topics.contains(topic));
     let has_changed = assigned != current.assigned;
     if has_changed || current.epoch != epoch {

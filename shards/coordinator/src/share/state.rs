@@ -464,7 +464,7 @@ fn finish(groups: &mut Groups, world: &World<'_>, operation: Operation, out: &mu
         groups.log(events::share_state_failed(&name, failures.len(), *error));
     }
     let failure_of = |topic: Uuid| failures.range((topic, 0)..=(topic, i32::MAX)).next().map(|(_, it)| it);
-    let mut partitions = groups.find::<Group>(&name).map(|it| it.partitions().clone()).unwrap_or_default();
+    let mut partitions = groups.find::<Group>(&name).map_or_default(|it| it.partitions().clone());
     let response = match purpose {
         Purpose::Subscribe => {
             // A topic is marked as initialized only if all its partitions succeeded. A partition that was

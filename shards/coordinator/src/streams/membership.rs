@@ -215,7 +215,7 @@ fn members(group: &Group, settings: &StreamsSettings) -> Vec<Member> {
             instance_id: info.instance_id.as_deref().map(str::to_owned),
             process_id: info.process_id.to_string(),
             tags: settings.rack_aware_tags.iter().map(tag).collect(),
-            target: group.target(id).map(Arc::clone).unwrap_or_default(),
+            target: group.target(id).map_or_default(Arc::clone),
             stored: stored.map(|(task, offset)| (task.clone(), *offset)).collect(),
         }
     });

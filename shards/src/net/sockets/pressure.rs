@@ -38,7 +38,7 @@ pub(super) const PROGRESS_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a connection that waits for its client's bytes keeps the overdraft from others.
 const OVERDRAFT_LEASE: Duration = Duration::from_millis(20);
 /// How long a complete request may hold memory beyond the budget while it waits for the broker's disk.
-const DISK_TIMEOUT: Duration = Duration::from_secs(60);
+const DISK_TIMEOUT: Duration = Duration::from_mins(1);
 /// Receiving this part of a frame counts as progress, so a steady sender has 160 s for it. Producers
 /// time out sooner, and meanwhile the frame may keep others waiting.
 const PROGRESS_DIVISOR: usize = 32;

@@ -23,7 +23,7 @@ use crate::buffer::Buffer;
 use crate::failure::{Failure, Outcome};
 use crate::slices::yield_between;
 
-const LIST_PAGE_TIMEOUT: Duration = Duration::from_secs(60);
+const LIST_PAGE_TIMEOUT: Duration = Duration::from_mins(1);
 /// Only these prove that an object or an upload is gone. An ingress without a route returns 404 too, and so
 /// does a wrong bucket name.
 const MISSING_CODES: [&str; 3] = ["NoSuchKey", "NoSuchUpload", "BlobNotFound"];

@@ -25,7 +25,7 @@ use crate::options::is_token;
 
 const TOKEN_FILE_LEN_MAX: u64 = 64 << 10;
 /// Credentials are fetched again after this time, whatever their issuer says.
-const LIFETIME_MAX: Duration = Duration::from_secs(12 * 60 * 60);
+const LIFETIME_MAX: Duration = Duration::from_hours(12);
 
 /// The name and value of each header or form field.
 pub type Pairs = Vec<(&'static str, String)>;
@@ -122,11 +122,11 @@ impl Issuer {
             }
             Self::Fabric { url, headers, first } => {
                 let token = match first {
-                    Some(it) if lifetime_of(it) > Some(Duration::from_secs(300)) => it.clone(),
+                    Some(it) if lifetime_of(it) > Some(Duration::from_mins(5)) => it.clone(),
                     _ => get(http, url, headers).await?,
                 };
                 let token = header_value("the access token", Some(&token))?;
-                let lifetime = lifetime_of(&token).unwrap_or(Duration::from_secs(3600));
+                let lifetime = lifetime_of(&token).unwrap_or(Duration::from_hours(1));
                 Ok(Grant { key_id: String::new(), secret_key: String::new(), token: Some(token), lifetime })
             }
         }

@@ -19,7 +19,7 @@ use super::issuer::{Grant, Issuer};
 use crate::lock;
 
 /// EC2 has the next credentials ready this long before the previous ones expire.
-const RENEWAL_MARGIN: Duration = Duration::from_secs(5 * 60);
+const RENEWAL_MARGIN: Duration = Duration::from_mins(5);
 /// The time between fetches that return credentials within that margin.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(10);
 const FETCH_INTERVAL_MIN: Duration = Duration::from_secs(1);

@@ -22,7 +22,7 @@ use storage::store::{
 };
 use storage::txn_index::AbortedTxn;
 
-pub const DEADLINE: Duration = Duration::from_secs(120);
+pub const DEADLINE: Duration = Duration::from_mins(2);
 pub const MIB: usize = 1 << 20;
 pub const RECORDS_PER_BATCH: i64 = 2;
 pub const SECRET: &str = "very-secret-key";

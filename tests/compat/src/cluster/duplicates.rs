@@ -86,7 +86,7 @@ const LONG_PAUSE: Duration = Duration::from_secs(9);
 /// Longer than Java's `delivery.timeout.ms`, so that a stalled producer shows as failed records.
 const CATCH_UP_MAX: Duration = Duration::from_secs(150);
 /// Several JVMs start at once, beside the other cluster.
-const START_MAX: Duration = Duration::from_secs(300);
+const START_MAX: Duration = Duration::from_mins(5);
 
 /// Node 1 is the controller, and is never paused or stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -101,7 +101,7 @@ pub fn rotate(cluster: &Cluster, after_each: impl Fn()) {
 
 /// Client properties for SSL. `trusted` names a certificate of the TLS tests, `key_store` is a path.
 pub fn tls(trusted: &str, key_store: Option<&str>) -> String {
-    let key_store = key_store.map(|path| format!("ssl.keystore.location={path}\n")).unwrap_or_default();
+    let key_store = key_store.map_or_default(|path| format!("ssl.keystore.location={path}\n"));
     format!("security.protocol=SSL\nssl.truststore.location={}\n{key_store}", data(trusted))
 }
 

@@ -37,7 +37,7 @@ pub fn run() -> u32 {
 
 fn delay_in_turn() -> String {
     let cluster = start();
-    let mut leader = Connection::connect(cluster[LEADER_ID].address(), "app", Duration::from_secs(60))
+    let mut leader = Connection::connect(cluster[LEADER_ID].address(), "app", Duration::from_mins(1))
         .expect("the leader listens");
     for (id, size) in [(KAFKA_ID, 100), (FOLLOWER_ID, 100), (KAFKA_ID, LARGE_SIZE), (FOLLOWER_ID, LARGE_SIZE)]
     {

@@ -26,7 +26,7 @@ fn client(node: &Node) -> Result<client::Connection, client::Error> {
 
 fn wait_for_leaders(node: &Node) {
     // The caller's next request reports a missing leader.
-    it::cluster::poll(Duration::from_secs(120), || {
+    it::cluster::poll(Duration::from_mins(2), || {
         probe::has_leaders(node.address(), "t", PARTITIONS).then_some(())
     });
 }

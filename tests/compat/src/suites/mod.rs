@@ -122,7 +122,7 @@ impl Suite {
         let verdicts = self.run_sections(broker, &tests)?;
         if broker == Broker::Corelog {
             let commit = results::commit()?;
-            let suffix = self.protocol.map(|protocol| format!("[{protocol}]")).unwrap_or_default();
+            let suffix = self.protocol.map_or_default(|protocol| format!("[{protocol}]"));
             let rows = verdicts
                 .iter()
                 .map(|(name, (word, why))| (format!("{name}{suffix}"), Outcome::new(*word, &commit, why)));

@@ -18,7 +18,7 @@ pub const PASSWORD: &str = "testpass";
 /// sarama's tests reach broker N through Toxiproxy on this port plus N.
 const PROXY_PORT_BASE: u16 = 29090;
 /// Five JVMs start slowly on a small machine.
-const START_TIMEOUT: Duration = Duration::from_secs(240);
+const START_TIMEOUT: Duration = Duration::from_mins(4);
 
 const EVERY_SUITE: &str = "controller.quorum.election.timeout.ms=1000
 log.cleaner.dedupe.buffer.size=16777216
@@ -160,7 +160,7 @@ impl Nodes {
     pub fn finish(mut self, has_failed: bool) -> Result<(), String> {
         for address in self.cluster.brokers() {
             // The last test may just have started it.
-            poll(Duration::from_secs(60), || serves(address).then_some(()))
+            poll(Duration::from_mins(1), || serves(address).then_some(()))
                 .ok_or_else(|| format!("the broker on {address} no longer serves"))?;
         }
         if !has_failed {

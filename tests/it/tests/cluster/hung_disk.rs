@@ -19,7 +19,7 @@ const FAST: [(&str, &str); 2] = [("corelog.failover", "fast"), ("corelog.shards"
 
 pub fn patient(address: SocketAddr) -> Connection {
     let mut connection = connect(address).expect("it listens");
-    connection.set_timeout(Duration::from_secs(60)).expect("it is not zero");
+    connection.set_timeout(Duration::from_mins(1)).expect("it is not zero");
     connection
 }
 
@@ -96,7 +96,7 @@ fn node_with_a_hung_disk_gives_up_its_partitions_and_rejoins_after_the_thaw() {
     assert_eq!(it::http::call(admin, "GET", "/live", "").expect("it responds").0, 200);
     // After a slow write, as on a loaded machine, appends go through worker threads and block no shard.
     if metric("shardstuck") == 1.0 {
-        idle.set_read_timeout(Some(Duration::from_secs(60))).expect("it is not zero");
+        idle.set_read_timeout(Some(Duration::from_mins(1))).expect("it is not zero");
         assert_eq!(idle.read(&mut [0]).ok(), Some(0), "the stuck shard's connections are closed");
         assert_eq!(it::http::call(admin, "GET", "/ready", "").expect("it responds").0, 503);
     }

@@ -132,7 +132,7 @@ fn links_between_nodes_are_tuned_at_both_ends_and_clients_on_their_listener_are_
             let lowered = Duration::from_millis(20);
             assert!(!has_option || of_client.timeout_min >= Some(lowered), "{of_client:?}");
             let mut links = Vec::new();
-            let are_tuned = poll(Duration::from_secs(60), || {
+            let are_tuned = poll(Duration::from_mins(1), || {
                 produce(&mut client, "t", id - 1, 100);
                 links = all();
                 links.retain(|it| it.peer.ip().to_canonical() == FAR);

@@ -13,7 +13,7 @@ fn state_reports_lose_the_quorum_leader_when_it_falls_silent() {
         let path = std::env::temp_dir().join(format!("corelog-state-{}", cluster[id].controller().port()));
         let _ = std::fs::remove_file(&path);
         let socket = UnixDatagram::bind(&path).unwrap();
-        socket.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+        socket.set_read_timeout(Some(Duration::from_mins(1))).unwrap();
         cluster[id].start_with(|command| {
             command.env("CORELOG_STATE_SOCKET", &path);
         });

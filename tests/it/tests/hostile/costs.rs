@@ -57,7 +57,7 @@ fn large_decompression_bomb_does_not_block_other_clients() {
         let mut streams: Vec<TcpStream> =
             [&one, &many, &one, &many].into_iter().map(|bytes| wire::send(node.address(), bytes)).collect();
         for (stream, is_good) in streams.iter_mut().zip([false, true, false, true]) {
-            let got = outcome(stream, Instant::now() + Duration::from_secs(60));
+            let got = outcome(stream, Instant::now() + Duration::from_mins(1));
             assert_eq!(produced(&got) == 0, is_good, "{runtime}");
         }
         control.end();

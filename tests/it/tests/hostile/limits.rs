@@ -41,7 +41,7 @@ const GROWTH_SIZE_MAX: usize = REQUESTS_SIZE_MAX + 32 * MIB + 4 * PLAIN_SIZE_MAX
 /// The longest request that is not a Produce.
 const PLAIN_SIZE_MAX: usize = 8 * MIB;
 /// Allows for a debug build on a busy machine.
-const WAIT_MAX: Duration = Duration::from_secs(120);
+const WAIT_MAX: Duration = Duration::from_mins(2);
 /// The CPU time that the node may use while the second client waits. The measured maximum under load is 63
 /// ms.
 const BUSY_MAX: Duration = Duration::from_secs(2);

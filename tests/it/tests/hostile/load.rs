@@ -388,9 +388,9 @@ fn stalled_large_frames_do_not_starve_complete_requests() {
         let control = Control::on(node.address());
         let began = Instant::now();
         let mut stream = wire::connect(node.address());
-        stream.set_write_timeout(Some(Duration::from_secs(60))).expect("a socket option");
+        stream.set_write_timeout(Some(Duration::from_mins(1))).expect("a socket option");
         stream.write_all(&large).expect("it is taken in the end");
-        let got = outcome(&mut stream, began + Duration::from_secs(60));
+        let got = outcome(&mut stream, began + Duration::from_mins(1));
         assert_eq!(produced(&got), 0, "{cell:?} after {:?}", began.elapsed());
         control.end();
         drop(held);

@@ -103,7 +103,7 @@ fn partitions(dir: &Path) -> Vec<String> {
 
 /// Waits until no entry of `dir` starts with `partition`, which includes one renamed for deletion.
 fn wait_until_removed(dir: &Path, partition: &str) {
-    let end = Instant::now() + Duration::from_secs(60);
+    let end = Instant::now() + Duration::from_mins(1);
     while partitions(dir).iter().any(|name| name.starts_with(partition)) {
         assert!(Instant::now() < end, "{:?}", partitions(dir));
         std::thread::sleep(Duration::from_millis(20));

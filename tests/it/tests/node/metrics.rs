@@ -342,7 +342,7 @@ fn jolokia_answers_a_bulk_request_that_grows_with_the_partitions() {
     // Each of these has 2,000 values.
     let body = Value::from(vec![json!({ "type": "read", "mbean": "kafka.*:partition=*,*" }); 110]);
     let request = encode("POST", "/jolokia/", &[("host", "localhost")], &body.to_string());
-    let response = send(admin, &request, Duration::from_secs(60)).expect("a response");
+    let response = send(admin, &request, Duration::from_mins(1)).expect("a response");
     assert_eq!(response.body.matches("\"status\":200").count(), 110);
 }
 

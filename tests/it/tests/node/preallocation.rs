@@ -63,7 +63,7 @@ fn write_until_space_is_kept(node: &Node) -> PathBuf {
     let mut connection = connect(node);
     write(&mut connection, 1, 0);
     let log = logs(node).remove(0);
-    let end = Instant::now() + Duration::from_secs(60);
+    let end = Instant::now() + Duration::from_mins(1);
     while kept(&log) <= ROUNDING {
         assert!(Instant::now() < end, "no space is kept");
         std::thread::sleep(Duration::from_millis(100));

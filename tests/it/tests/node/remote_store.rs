@@ -40,7 +40,7 @@ fn rsm_config_dir_enables_tiered_storage_in_development_mode_and_inspect_audits_
         ("retention.ms", "-1"),
     ];
     let mut connection = eventually("the node serves", || {
-        let mut connection = Connection::connect(broker, "test", Duration::from_secs(60)).ok()?;
+        let mut connection = Connection::connect(broker, "test", Duration::from_mins(1)).ok()?;
         let is_registered = !connection.metadata(Some(&[])).ok()?.brokers.is_empty();
         is_registered.then_some(connection)
     });

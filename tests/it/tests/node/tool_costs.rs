@@ -304,7 +304,7 @@ impl Metered {
                 std::thread::spawn(move || forward(&near, address, &cost));
             }
         });
-        let direct = Connection::connect(address, "setup", Duration::from_secs(120)).unwrap();
+        let direct = Connection::connect(address, "setup", Duration::from_mins(2)).unwrap();
         Self { node, proxy, cost, direct, topics: Vec::new() }
     }
 

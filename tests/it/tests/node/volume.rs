@@ -49,7 +49,7 @@ fn start(folder: &Folder, log_dirs: [&Path; 2], settings: &[(&str, &str)]) -> (N
 }
 
 fn connect(at: SocketAddr) -> Connection {
-    Connection::connect(at, "volume", Duration::from_secs(60)).expect("the node serves")
+    Connection::connect(at, "volume", Duration::from_mins(1)).expect("the node serves")
 }
 
 fn create_topic(node: &mut Node, name: &str, partitions: i32) {
@@ -76,7 +76,7 @@ fn observe(
     mut beside: impl FnMut(),
 ) -> (u64, f64) {
     // The flusher would fill the queue whatever the node does.
-    volume.flush_after(Duration::from_secs(600));
+    volume.flush_after(Duration::from_mins(10));
     beside();
     volume.set_limits(SLOW);
     volume.take_usage();

@@ -22,7 +22,7 @@ const CLIENT_ID: &str = "corelog-console";
 /// One for each call that a node runs at a time. With fewer, concurrent searches reconnect between fetches.
 const IDLE_COUNT_MAX: usize = 8;
 /// A new connection authenticates again, so that a deleted user loses access.
-const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
+const CONNECTION_AGE_MAX: Duration = Duration::from_mins(5);
 
 /// One user's connections, by `host:port`.
 #[derive(Debug, Default)]

@@ -169,7 +169,7 @@ fn record_and_throttle(
     topic: &str,
     moves: &[&Move],
 ) -> Result<(), Exception> {
-    let topic_id = snapshot.topic(topic).map(|topic| topic.id.to_string()).unwrap_or_default();
+    let topic_id = snapshot.topic(topic).map_or_default(|topic| topic.id.to_string());
     let lists = Lists::read(admin, topic)?;
     let moves = moves.iter().map(|&planned| RecordedMove {
         planned: planned.clone(),

@@ -132,7 +132,7 @@ impl Space {
         let Ok(configs) = admin.retention_configs(&names) else { return };
         let mut by_leader: BTreeMap<i32, Vec<Led>> = BTreeMap::new();
         for topic in &snapshot.topics {
-            let retention = configs.get(&topic.name).map(Retention::local).unwrap_or_default();
+            let retention = configs.get(&topic.name).map_or_default(Retention::local);
             for now in &topic.partitions {
                 let name = (topic.name.clone(), now.index);
                 if let Some(log) = snapshot.log(now.leader, &name) {

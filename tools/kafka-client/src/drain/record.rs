@@ -40,7 +40,7 @@ pub(super) fn write(
     broker: i32,
     orders: Option<&Assignment>,
 ) -> Result<(), Exception> {
-    let wanted = orders.map(|orders| encode(broker, orders)).unwrap_or_default();
+    let wanted = orders.map_or_default(|orders| encode(broker, orders));
     if wanted.len() > KEYS_COUNT_MAX {
         return Err(Exception::terse("The broker has too many partitions."));
     }

@@ -256,7 +256,7 @@ impl<M> Producer<M> {
                 rows.push((topic.name.to_string(), row.index, row.error_code, message, row.base_offset));
             }
         }
-        let batches = link.requests.pop_front().map(|flight| flight.batches).unwrap_or_default();
+        let batches = link.requests.pop_front().map_or_default(|flight| flight.batches);
         for sent in batches {
             let topic = &self.topics[sent.topic];
             let index = topic.partitions[sent.partition].index;

@@ -64,7 +64,7 @@ fn linger_ms_that_expires_during_a_turn_closes_the_batch_without_further_waiting
     let begun = producer.topics[0].partitions[0].open.as_ref().unwrap().begun;
     std::thread::sleep(Duration::from_millis(2));
     // Nothing is in flight, so only the linger can end this wait.
-    producer.turn_from(begun, Duration::from_secs(86_400));
+    producer.turn_from(begun, Duration::from_hours(24));
     assert!(producer.topics[0].partitions[0].open.is_none());
 }
 

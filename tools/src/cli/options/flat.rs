@@ -31,7 +31,7 @@ pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Ear
         let Some(opt) = find(tool, name) else {
             let known: Vec<String> = tool.options.iter().chain(&COMMON).flat_map(Opt::flags).collect();
             let meant = kafka_client::warning::nearest(name, known.iter().map(String::as_str));
-            let hint = meant.map(|name| format!("\nDid you mean {name}?")).unwrap_or_default();
+            let hint = meant.map_or_default(|name| format!("\nDid you mean {name}?"));
             // joptsimple reads a single dash as a cluster of short options, and reports the first letter.
             let is_row = !arg.starts_with("--");
             let name = if is_row { &body[..body.chars().next().map_or(0, char::len_utf8)] } else { name };
@@ -136,7 +136,7 @@ pub(super) fn usage(tool: &Tool) -> String {
             Argument::Optional(kind, what) => format!(" [{kind}: {what}]"),
             Argument::Several(what) => format!(" <{what}>"),
         };
-        let default = opt.default.map(|value| format!(" (default: {value})")).unwrap_or_default();
+        let default = opt.default.map_or_default(|value| format!(" (default: {value})"));
         let help = opt.help.replace('\n', " ");
         rows.push((format!("{star}{}{argument}", names.join(", ")), format!("{help}{default}")));
     }

@@ -41,7 +41,7 @@ pub fn format_of(class: &str) -> Option<Format> {
 pub fn is_own(key: &str, value: &str) -> bool {
     let own = [config::URL, config::USER_INFO, config::TOKEN, PRINT_IDS, ID_SEPARATOR, PROTO_NAMES];
     let mut own = own.into_iter().chain(SOURCES.map(|it| it.0)).chain(config::HEADER_KEYS.map(|it| it.0));
-    own.any(|name| name == key.strip_prefix(PREFIX).unwrap_or(key))
+    own.any(|name| name == key.trim_prefix(PREFIX))
         || key.starts_with("schema.registry.ssl.")
         || (matches!(key, "key.deserializer" | "value.deserializer")
             && value.starts_with("io.confluent.kafka.serializers."))

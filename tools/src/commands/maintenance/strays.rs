@@ -63,7 +63,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
                     break;
                 }
             };
-            topic.partitions = current.map(|it| it.partitions).unwrap_or_default();
+            topic.partitions = current.map_or_default(|it| it.partitions);
         }
         let verdict = stray.judge(&mut cluster, &topics);
         has_failed |= verdict == Verdict::LeaderUnavailable;

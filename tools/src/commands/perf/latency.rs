@@ -58,7 +58,7 @@ static OPTIONS: &[Opt] = &[
 ];
 
 /// How long to wait for a record to be consumed.
-const POLL_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_TIMEOUT: Duration = Duration::from_mins(1);
 
 struct Plan {
     servers: String,

@@ -426,7 +426,7 @@ impl Test {
         streams: &mut Streams<'_>,
     ) -> Result<(), EarlyExit> {
         // A throughput of 0 blocks until a signal arrives.
-        const FOREVER: Duration = Duration::from_secs(365 * 86_400);
+        const FOREVER: Duration = Duration::from_hours(8760);
         let wait =
             if rate > 0.0 { Duration::try_from_secs_f64((number + 1) as f64 / rate).ok() } else { None };
         let next = started + wait.unwrap_or(FOREVER).min(FOREVER);

@@ -45,7 +45,7 @@ pub(super) fn run(
             continue;
         }
         let row = find_topic(&topics, &name.0).and_then(|topic| topic.partition(name.1));
-        let replicas = row.map(|row| row.replicas.clone()).unwrap_or_default();
+        let replicas = row.map_or_default(|row| row.replicas.clone());
         if replicas == *target {
             writeln!(streams.out, "Reassignment of partition {shown} is completed.")?;
         } else {

@@ -237,7 +237,7 @@ fn commit(consumer: &mut Consumer, at: &TopicPartition, streams: &mut Streams<'_
         format!("{{\"topic\":{},\"partition\":{index},\"offset\":{offset}}}", quoted(topic))
     };
     let rows: Vec<String> = rows.iter().map(shown).collect();
-    let error = why.as_ref().map(|why| format!(",\"error\":{}", quoted(why.message()))).unwrap_or_default();
+    let error = why.as_ref().map_or_default(|why| format!(",\"error\":{}", quoted(why.message())));
     let rest = format!(",\"offsets\":[{}]{error},\"success\":{}", rows.join(","), why.is_none());
     event("offsets_committed", &rest, streams.out)?;
     Ok(())

@@ -190,7 +190,7 @@ impl Session {
         streams: &mut Streams<'_>,
     ) -> Result<(), EarlyExit> {
         // A throughput of 0 blocks until a signal arrives.
-        const FOREVER: Duration = Duration::from_secs(365 * 86_400);
+        const FOREVER: Duration = Duration::from_hours(8760);
         let wait = if throughput == 0 {
             FOREVER
         } else {

@@ -154,7 +154,7 @@ impl Fleet {
             has_leader: &|_| None,
             is_forced,
             report: &|_| {},
-            timeout: Duration::from_secs(120),
+            timeout: Duration::from_mins(2),
             poll_interval: Duration::from_millis(1),
         }
     }

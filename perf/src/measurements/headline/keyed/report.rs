@@ -97,7 +97,7 @@ pub(crate) fn render(results: &Results, medium: Medium) -> String {
                     results.row(row)["seconds"].as_f64().map(number).unwrap_or_default()
                 ];
                 let clients = results.median(row, &format!("{side}.clients_cpu_percent"));
-                line.extend((medium == Medium::Page).then(|| clients.map(number).unwrap_or_default()));
+                line.extend((medium == Medium::Page).then(|| clients.map_or_default(number)));
                 table.push(line);
             }
         }

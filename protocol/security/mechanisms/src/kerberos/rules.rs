@@ -78,10 +78,10 @@ impl Rule {
             let (to, tail) = tail.split_once('/')?;
             let from = Regex::new(&from_java(from)?).ok()?;
             let to = replacement(to, from.captures_len())?;
-            rest = tail.strip_prefix('g').unwrap_or(tail);
+            rest = tail.trim_prefix('g');
             substitution = Some((from, to, usize::from(!tail.starts_with('g'))));
         }
-        let change_case = match rest.strip_prefix('/').unwrap_or(rest) {
+        let change_case = match rest.trim_prefix('/') {
             "" => str::to_owned,
             "L" => str::to_lowercase,
             "U" => str::to_uppercase,

@@ -84,7 +84,7 @@ impl Endpoint {
             let client =
                 endpoint.client.insert(client.map_err(|cause| format!("the TLS options of {key}: {cause}"))?);
             // In Java 0 means no timeout.
-            let bounded = |time: Duration| if time.is_zero() { Duration::from_secs(60) } else { time };
+            let bounded = |time: Duration| if time.is_zero() { Duration::from_mins(1) } else { time };
             client.connect_timeout = bounded(connect_timeout);
             client.timeout = bounded(timeout);
             client.body_size_max = BODY_SIZE_MAX;
@@ -248,7 +248,7 @@ fn error_code(body: &[u8]) -> String {
         "invalid_scope",
     ];
     let response = jwt::object(body).unwrap_or_default();
-    CODES.iter().find(|code| response["error"] == **code).map(|code| format!(" ({code})")).unwrap_or_default()
+    CODES.iter().find(|code| response["error"] == **code).map_or_default(|code| format!(" ({code})"))
 }
 
 #[cfg(test)]

@@ -37,7 +37,7 @@ impl<'a> Initial<'a> {
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let escape = |id: &String| format!("a={}", id.replace('=', "=3D").replace(',', "=2C"));
-        let id = self.authorization_id.as_ref().map(escape).unwrap_or_default();
+        let id = self.authorization_id.as_ref().map_or_default(escape);
         let pairs: String =
             self.extensions.iter().map(|(key, value)| format!("{key}={value}{SEPARATOR}")).collect();
         format!("n,{id},{SEPARATOR}auth=Bearer {}{SEPARATOR}{pairs}{SEPARATOR}", self.token).into_bytes()

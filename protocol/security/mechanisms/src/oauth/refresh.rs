@@ -201,7 +201,7 @@ mod tests {
 
     use super::*;
 
-    const TIMEOUT: Duration = Duration::from_secs(60);
+    const TIMEOUT: Duration = Duration::from_mins(1);
 
     /// A provider that responds only when the test lets it, and a clock that the test sets.
     struct Rig {

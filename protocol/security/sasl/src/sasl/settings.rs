@@ -176,7 +176,7 @@ impl<'a> Source<'a> {
         let module = module(mechanism);
         let mut own = entries.iter().filter(|entry| entry.module == module);
         let (Some(entry), None) = (own.next(), own.next()) else {
-            let place = listener.map(|name| format!(" of listener {name}")).unwrap_or_default();
+            let place = listener.map_or_default(|name| format!(" of listener {name}"));
             return Err(format!("the mechanism {mechanism}{place} needs one JAAS entry with {module}"));
         };
         let value = |key: &str| match listener {

@@ -25,7 +25,7 @@ pub fn keys(bytes: &[u8], password: &str, key_password: Option<&str>) -> Result<
     });
     let entries = chains.map(|chain| KeyEntry {
         key: PrivateKeyDer::Pkcs8(chain.key().as_der().to_vec().into()),
-        chain: chain.certs().first().map(|own| chain_of(own.as_der(), &all)).unwrap_or_default(),
+        chain: chain.certs().first().map_or_default(|own| chain_of(own.as_der(), &all)),
     });
     Ok(entries.collect())
 }

@@ -90,7 +90,7 @@ fn by_topic(rows: &[Row]) -> impl Iterator<Item = &[Row]> {
 
 fn count(cx: &mut Cx<'_>, rows: &[Row]) {
     for rows in by_topic(rows) {
-        let place = cx.node.topic(rows[0].key.topic).map(|topic| topic.metrics_slot).unwrap_or_default();
+        let place = cx.node.topic(rows[0].key.topic).map_or_default(|topic| topic.metrics_slot);
         let counts = cx.node.metrics.topics.of(place);
         counts.bytes_out += rows.iter().filter_map(Row::records).map(|it| u64::from(it.len)).sum::<u64>();
         let any = |test: fn(&Row) -> bool| u64::from(rows.iter().any(test));

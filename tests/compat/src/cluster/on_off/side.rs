@@ -45,7 +45,7 @@ const PLAIN: &str = "history-plain";
 
 /// Longer than the longest probation.
 const REJOIN_TIMEOUT: Duration = Duration::from_secs(400);
-const PROGRESS_TIMEOUT: Duration = Duration::from_secs(60);
+const PROGRESS_TIMEOUT: Duration = Duration::from_mins(1);
 
 pub struct Side {
     /// In the order of [`CLIENTS`].

@@ -8,7 +8,7 @@ use super::applications::{Application, Role};
 /// Longer than the libraries' backoffs, and shorter than their request timeouts of 30 s.
 pub const STALL: Duration = Duration::from_secs(20);
 /// Longer than a group's session timeout of 45 s. A hang also counts as a stall.
-pub const HANG: Duration = Duration::from_secs(60);
+pub const HANG: Duration = Duration::from_mins(1);
 
 /// The library, the role, and the kind of error or the length of a gap in the progress.
 type Key = (&'static str, Role, String);

@@ -56,7 +56,7 @@ const NEW_CLIENTS_COUNT: usize = 6;
 /// A stopped broker stays away at least so long, as it does for an upgrade.
 const DOWNTIME: Duration = Duration::from_secs(3);
 /// All libraries start at once, and the internal topics are created meanwhile.
-const WARM_UP_MAX: Duration = Duration::from_secs(180);
+const WARM_UP_MAX: Duration = Duration::from_mins(3);
 
 /// A cluster under all applications.
 struct Run {

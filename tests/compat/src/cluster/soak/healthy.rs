@@ -54,7 +54,7 @@ const WORK_METRICS: [(&str, &str); 2] = [
     ("scrubbing", "corelog_log_scrubber_bytes_total"),
 ];
 const PRINTED_FAILURES_MAX: u64 = 10;
-const REPORT_INTERVAL: Duration = Duration::from_secs(60);
+const REPORT_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Returns the count of failed checks.
 pub fn run() -> u32 {

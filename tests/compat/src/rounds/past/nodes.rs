@@ -85,8 +85,7 @@ impl Nodes {
         ids.iter().for_each(|id| self.program.start(&mut self.cluster[*id]));
         for node in ids.iter().map(|id| &self.cluster[*id]) {
             // Four JVMs that start together can take minutes on a busy machine.
-            poll(Duration::from_secs(300), || probe::serves(node.address()).then_some(()))
-                .expect("it serves");
+            poll(Duration::from_mins(5), || probe::serves(node.address()).then_some(())).expect("it serves");
         }
     }
 

@@ -30,7 +30,7 @@ use protocol::{Offset, Rng, Timestamp};
 
 use crate::accidents::{copy, segments, start};
 
-const MINUTE: Duration = Duration::from_secs(60);
+const MINUTE: Duration = Duration::from_mins(1);
 const STARTS_LATER: &str = "the log starts later";
 const SETTINGS: [(&str, &str); 9] = [
     ("min.insync.replicas", "2"),

@@ -14,7 +14,7 @@ use protocol::{ErrorCode, Offset, ProducerEpoch, ProducerId, Timestamp, Uuid};
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
-pub const TIMEOUT: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_mins(1);
 /// The key types of FindCoordinator.
 pub const GROUP: i8 = 0;
 pub const TRANSACTION: i8 = 1;

@@ -41,7 +41,7 @@ pub fn with_admin(node: &Node) -> SocketAddr {
 }
 
 pub fn connect(node: &Node, id: &str) -> Connection {
-    Connection::connect(node.address(), id, Duration::from_secs(60)).expect("it listens")
+    Connection::connect(node.address(), id, Duration::from_mins(1)).expect("it listens")
 }
 
 /// Starts a node with the topic `t`, and returns its admin address.

@@ -168,7 +168,7 @@ fn check_multipart_uploads(tiered: &Tiered) {
     let value = |number: u8| Vec::from_iter((0..900_000_u32).map(|at| (at % 251) as u8 ^ number));
     for partition in [0, 1] {
         let address = tiered.cluster[partition + 1].address();
-        let mut connection = Connection::connect(address, "stores", Duration::from_secs(60)).unwrap();
+        let mut connection = Connection::connect(address, "stores", Duration::from_mins(1)).unwrap();
         for number in 0..RECORDS_COUNT {
             let mut batch = BatchBuilder::new(Offset::ZERO);
             batch.append(Timestamp(now_s() as i64 * 1000), None, Some(&value(number)), []);

@@ -43,7 +43,7 @@ impl Api {
     /// Polls until the response satisfies `holds`, since responses are cached.
     #[track_caller]
     pub fn until(&self, route: &str, query: &[(&str, &str)], holds: impl Fn(&Value) -> bool) -> Value {
-        let deadline = std::time::Instant::now() + Duration::from_secs(60);
+        let deadline = std::time::Instant::now() + Duration::from_mins(1);
         loop {
             match self.get(route, query) {
                 Ok(response) if holds(&response) => return response,
@@ -94,7 +94,7 @@ impl Api {
         ];
         let request = it::http::encode(method, &format!("/console/api/{path}"), &headers, body);
         let it::http::Response { head, body, .. } =
-            it::http::send(self.address, &request, Duration::from_secs(60)).unwrap();
+            it::http::send(self.address, &request, Duration::from_mins(1)).unwrap();
         let body: Value = serde_json::from_str(&body).unwrap_or_else(|_| panic!("{head}\n{body}"));
         let result = match body.get("error") {
             Some(error) => {

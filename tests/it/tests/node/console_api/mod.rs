@@ -34,7 +34,7 @@ fn start(settings: &[(&str, &str)]) -> (Node, Api) {
 }
 
 fn connect(node: &Node) -> Connection {
-    Connection::connect(node.address(), "console-test", Duration::from_secs(60)).unwrap()
+    Connection::connect(node.address(), "console-test", Duration::from_mins(1)).unwrap()
 }
 
 fn create(node: &Node, topic: &str, partitions: i32) {

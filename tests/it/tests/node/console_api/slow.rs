@@ -13,7 +13,7 @@ use serde_json::Value;
 use std::process::Command;
 use std::time::Duration;
 
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 /// The first produce of 6 kB is throttled for about two seconds.
 const QUOTA: &str = "--add-config producer_byte_rate=500";
 

@@ -277,7 +277,7 @@ fn succeeds(process: &mut Process, what: &str, file: &Path) -> String {
 }
 
 fn poll<T>(what: &str, file: &Path, result: impl FnMut() -> Option<T>) -> T {
-    it::cluster::poll(Duration::from_secs(60), result)
+    it::cluster::poll(Duration::from_mins(1), result)
         .unwrap_or_else(|| panic!("timed out waiting for {what}:\n{}", read(file)))
 }
 

@@ -516,7 +516,7 @@ fn systemd_receives_ready_watchdog_and_stopping() {
     let name = format!("corelog-test-{}", node.address().port());
     let address = SocketAddr::from_abstract_name(&name).expect("it is short");
     let socket = UnixDatagram::bind_addr(&address).expect("a free name");
-    socket.set_read_timeout(Some(std::time::Duration::from_secs(60))).expect("a socket option");
+    socket.set_read_timeout(Some(std::time::Duration::from_mins(1))).expect("a socket option");
     let mut heard = std::iter::repeat_with(|| {
         let mut bytes = [0; 64];
         let size = socket.recv(&mut bytes).expect("the node says something");

@@ -58,7 +58,7 @@ pub struct Audit {
 impl Audit {
     pub fn new(plan: &Plan) -> Self {
         let store = SimStore::default();
-        store.bucket().faults = plan.tiers.map(|tiers| tiers.faults).unwrap_or_default();
+        store.bucket().faults = plan.tiers.map_or_default(|tiers| tiers.faults);
         Self {
             now: 0,
             image: Arc::new(Image::empty()),

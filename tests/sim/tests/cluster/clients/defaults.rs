@@ -52,7 +52,7 @@ impl Client {
         let config_operation = i8::from(value.is_none());
         let configs =
             vec![AlterableConfig { name: name.into(), config_operation, value: value.map(Into::into) }];
-        let resource_name = broker.map(|id| id.to_string()).unwrap_or_default().into();
+        let resource_name = broker.map_or_default(|id| id.to_string()).into();
         let resources = vec![AlterConfigsResource { resource_type: 4, resource_name, configs }];
         let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
         let to = broker.unwrap_or_else(|| self.any_broker());

@@ -77,9 +77,7 @@ pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         let assigned = counts.get(&group.id).into_iter().flatten().flat_map(|(_, assigned)| assigned);
         let assigned: Vec<&str> =
             assigned.map(String::as_str).filter(|name| topic.is_none_or(|it| it == *name)).collect();
-        positions_of(group)
-            .map(|positions| lag::uncommitted(&topics, positions, &assigned))
-            .unwrap_or_default()
+        positions_of(group).map_or_default(|positions| lag::uncommitted(&topics, positions, &assigned))
     };
     let mut all_uncommitted = BTreeSet::new();
     all_uncommitted.extend(groups.iter().flat_map(uncommitted));
@@ -114,8 +112,7 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let mut group = listing::find(&brokers, &topics, call.required("id")?)?;
     let mut warnings = Warnings::default();
     let described = warnings.ok("The members are unknown", describe::one(&brokers, &topics, &group));
-    let mut members: Vec<Member> =
-        described.as_ref().map(|described| described.members.clone()).unwrap_or_default();
+    let mut members: Vec<Member> = described.as_ref().map_or_default(|described| described.members.clone());
     members.sort_by(|a, b| a.id.cmp(&b.id));
     let mut owners: BTreeMap<PartitionName, Vec<&str>> = BTreeMap::new();
     for member in &mut members {
@@ -154,7 +151,7 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         described.as_ref().and_then(|described| described.epochs).map(|(epoch, _)| epoch).into();
     response["memberCount"] = described.as_ref().map(|_| members.len()).into();
     response["topicCount"] = has_offsets.then(|| by_topic(&positions).count()).into();
-    response["assignor"] = described.map(|described| described.assignor).unwrap_or_default().into();
+    response["assignor"] = described.map_or_default(|described| described.assignor).into();
     response["sampledMs"] = calendar::now().into();
     response["members"] = members.iter().map(|it| member(it, &positions)).collect();
     response["topics"] = topic_rows.collect();

@@ -30,10 +30,8 @@ struct Stored {
 
 impl Cursors {
     pub fn write(&self, positions: Positions, previous: Option<&str>) -> String {
-        let offsets: Vec<String> = positions
-            .iter()
-            .map(|position| position.map(|offset| offset.to_string()).unwrap_or_default())
-            .collect();
+        let offsets: Vec<String> =
+            positions.iter().map(|position| position.map_or_default(|offset| offset.to_string())).collect();
         let inline = format!("{INLINE}{}", offsets.join("."));
         if inline.len() <= INLINE_SIZE_MAX {
             return inline;

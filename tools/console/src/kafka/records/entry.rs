@@ -176,7 +176,7 @@ impl Payload {
 
     /// The default for text.
     pub fn into_decoded(self) -> Decoded {
-        self.decoded.map(|it| it.0).unwrap_or_default()
+        self.decoded.map_or_default(|it| it.0)
     }
 
     fn held_size(&self) -> usize {

@@ -12,7 +12,7 @@ const STEP_INTERVAL: Duration = Duration::from_millis(500);
 /// Well below the expiry of the lease. The next step is the retry.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// The command fails when no step has succeeded for this long.
-const OUTAGE_MAX: Duration = Duration::from_secs(300);
+const OUTAGE_MAX: Duration = Duration::from_mins(5);
 const TIMED_OUT: u8 = 2;
 const INTERRUPTED: u8 = 130;
 

@@ -116,7 +116,7 @@ fn start(is_pipelined: bool) -> Cluster {
     }
     for id in cluster.ids() {
         let is_ready = |node: &Node| node.times_logged("msg=ready") > 0;
-        cluster[id].wait_at_most(Duration::from_secs(300), "it is ready", is_ready);
+        cluster[id].wait_at_most(Duration::from_mins(5), "it is ready", is_ready);
     }
     cluster.ids().for_each(|id| control(&cluster[id], &["instrumentation", "on"]));
     cluster

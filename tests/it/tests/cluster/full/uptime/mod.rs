@@ -232,7 +232,7 @@ fn wait_long(what: &str, holds: impl Fn() -> bool) {
         std::thread::sleep(Duration::from_millis(200));
         holds().then_some(())
     };
-    assert!(poll(Duration::from_secs(300), check).is_some(), "never saw that {what}");
+    assert!(poll(Duration::from_mins(5), check).is_some(), "never saw that {what}");
 }
 
 fn log(cluster: &Cluster, id: i32) -> String {
