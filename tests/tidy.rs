@@ -19,6 +19,8 @@ mod format;
 mod keys;
 #[path = "tidy/notices.rs"]
 mod notices;
+#[path = "tidy/partitions.rs"]
+mod partitions;
 #[path = "tidy/parts.rs"]
 mod parts;
 #[path = "tidy/wording.rs"]
@@ -200,7 +202,7 @@ const ATOMICS: &[&str] = &[
     "shards/broker/src/node/shared.rs",
     "shards/broker/src/node/slow_broker.rs",
     "shards/broker/src/node/timing.rs",
-    "shards/broker/src/partitions/page_cache.rs",
+    "shards/broker/src/partitions/table/page_cache.rs",
     "shards/broker/src/share/sessions.rs",
     "shards/broker/src/share/waits.rs",
     "shards/broker/src/timing/mod.rs",

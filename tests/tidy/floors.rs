@@ -41,7 +41,7 @@ const LOOSE_FILES_COUNT_MAX: usize = 8;
 const FOLDER_LINES_COUNT_MAX: usize = 10_000;
 
 /// The Rust files of a folder, by their path in it.
-fn sources(folder: &str) -> Vec<(String, String)> {
+pub fn sources(folder: &str) -> Vec<(String, String)> {
     let all = files(".rs").into_iter();
     let sources =
         Vec::from_iter(all.filter_map(|(name, text)| Some((name.strip_prefix(folder)?.into(), text))));
@@ -73,7 +73,7 @@ fn paths(rest: &str) -> Vec<String> {
 }
 
 /// The level of a path's floor, and the module by which it is there.
-fn floor_of<'a>(floors: &[&'a str], path: &str) -> Option<(usize, &'a str)> {
+pub fn floor_of<'a>(floors: &[&'a str], path: &str) -> Option<(usize, &'a str)> {
     let modules =
         floors.iter().enumerate().flat_map(|(level, floor)| floor.split(' ').map(move |it| (level, it)));
     let has =
@@ -81,17 +81,22 @@ fn floor_of<'a>(floors: &[&'a str], path: &str) -> Option<(usize, &'a str)> {
     modules.filter(|(_, module)| has(module)).max_by_key(|(_, module)| module.len())
 }
 
-fn upward_imports(floors: &[&str], path: &str, text: &str) -> Vec<String> {
-    let module = Vec::from_iter(path.trim_end_matches(".rs").trim_end_matches("/mod").split('/'));
-    let Some((level, own)) = floor_of(floors, &module.join("::")) else {
-        return vec![format!("{path}: it is on no floor")];
-    };
+/// The module of a file, from its path in a crate's sources.
+pub fn module_of(path: &str) -> String {
+    path.trim_suffix(".rs").trim_suffix("/mod").replace('/', "::")
+}
+
+/// The paths in its own crate that a file names, each with its line.
+pub fn imports(path: &str, text: &str) -> Vec<(usize, String)> {
+    let module = module_of(path);
+    let module = Vec::from_iter(module.split("::"));
     let mut lines = vec![""; text.lines().count()];
     code_lines(text).for_each(|(number, code)| lines[number - 1] = code);
     let code = lines.join("\n");
     let starts = code.match_indices("crate::").chain(code.match_indices("super::"));
     let mut found = Vec::new();
-    for (at, _) in starts.filter(|(at, _)| !code[..*at].ends_with("::")) {
+    for (at, _) in starts.filter(|(at, _)| !code[..*at].ends_with("::") && !code[..*at].ends_with("pub(in "))
+    {
         let line = code[..at].matches('\n').count() + 1;
         for path_there in paths(&code[at..]) {
             let rest = path_there.trim_start_matches("crate::").trim_start_matches("super::");
@@ -99,13 +104,23 @@ fn upward_imports(floors: &[&str], path: &str, text: &str) -> Vec<String> {
                 0 => 0,
                 count => module.len().saturating_sub(count),
             };
-            let target = [&module[..kept_count], &[rest]].concat().join("::");
-            match floor_of(floors, &target) {
-                Some((other, _)) if other >= level => {}
-                other => {
-                    let name = other.map_or(&*target, |(_, name)| name);
-                    found.push(format!("{path}:{line}: `{own}` must not import `{name}`"));
-                }
+            found.push((line, [&module[..kept_count], &[rest]].concat().join("::")));
+        }
+    }
+    found
+}
+
+fn upward_imports(floors: &[&str], path: &str, text: &str) -> Vec<String> {
+    let Some((level, own)) = floor_of(floors, &module_of(path)) else {
+        return vec![format!("{path}: it is on no floor")];
+    };
+    let mut found = Vec::new();
+    for (line, target) in imports(path, text) {
+        match floor_of(floors, &target) {
+            Some((other, _)) if other >= level => {}
+            other => {
+                let name = other.map_or(&*target, |(_, name)| name);
+                found.push(format!("{path}:{line}: `{own}` must not import `{name}`"));
             }
         }
     }

@@ -107,7 +107,7 @@ pub struct ScrubCounts {
     pub pending_logs: u64,
 }
 
-/// The metrics of a shard's cache of recent small writes (`partitions/tail.rs`).
+/// The metrics of a shard's cache of recent small writes (`partitions/partition/tail.rs`).
 #[derive(Clone, Copy, Default, Debug)]
 pub struct TailCounts {
     /// Bytes, including chunks that only unsent responses hold.

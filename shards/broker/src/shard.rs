@@ -34,9 +34,10 @@ use crate::messages::timer::Timer;
 use crate::node::newest::Subscription;
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
-use crate::partitions::maintenance::checkpoints::Dirs;
+use crate::partitions::checkpoints::Dirs;
+use crate::partitions::cx::Cx;
 use crate::partitions::partition::Responses;
-use crate::partitions::reads::Fired;
+use crate::partitions::partition::reads::Fired;
 use crate::peers::links::Links;
 use crate::replicas::Replicas;
 use crate::report::{Report, ReportRequest};
@@ -188,7 +189,7 @@ impl Shard {
     /// The connection that a job has worked for, and its shard.
     fn client_of(&self, done: &JobResult) -> Option<(CoreId, ConnId)> {
         let request = match done {
-            JobResult::RecordSearched(token, _) => return self.partitions.searcher(*token),
+            JobResult::RecordSearched(token, _) => return self.partitions.table.searcher(*token),
             JobResult::Validated(batches) => batches.first()?.request,
             JobResult::ResponseBody(request, _) | JobResult::GroupsDecoded(request, _) => *request,
             JobResult::TelemetrySubscribed(found) => found.request,
@@ -227,48 +228,6 @@ impl Shard {
                 let conn = self.requests.connections().on_authentication_step(*step);
                 self.on_connection_event(now, effects, conn, Requests::resume_login);
             }
-            JobResult::FileWork(token, result) => {
-                self.partitions.on_file_work(now, &mut self.node, token, result, effects);
-            }
-            JobResult::HoleMeasured(token, hole) => {
-                self.partitions.on_hole_measured(now, &mut self.node, token, hole, effects)
-            }
-            JobResult::FilesSuspect(suspects) => suspects.into_iter().for_each(|(key, segment)| {
-                self.partitions.maybe_check_files(&mut self.node, key, Some(segment), effects);
-            }),
-            JobResult::FilesChecked(token, result) => {
-                self.partitions.on_files_checked(now, &mut self.node, token, result, effects);
-            }
-            JobResult::RecordSearched(token, found) => {
-                self.partitions.on_record_searched(&mut self.node, token, found, effects)
-            }
-            JobResult::Scrubbed(token, step) => {
-                self.partitions.on_scrubbed(now, &mut self.node, token, *step, effects);
-            }
-            JobResult::Repaired(token, step) => {
-                self.partitions.on_repair_step(now, &mut self.node, token, *step, effects);
-            }
-            JobResult::Cleaned(token, stepped) => {
-                self.partitions.on_cleaned(now, &mut self.node, token, *stepped, effects);
-            }
-            JobResult::Moved(token, moved) => {
-                self.partitions.on_moved(now, &mut self.node, token, *moved, effects)
-            }
-            JobResult::Truncated(token, left) => {
-                self.partitions.on_truncated(now, &mut self.node, token, left, effects);
-            }
-            JobResult::LogsOpened(opened) => {
-                self.partitions.on_logs_opened(now, &mut self.node, opened, effects)
-            }
-            JobResult::LogsClosed(closed) => self.partitions.on_logs_closed(&mut self.node, closed, effects),
-            JobResult::DirsRenamed(left) => {
-                self.partitions.on_dirs_renamed(now, &mut self.node, left, effects)
-            }
-            JobResult::SetAside(deleted) => self.partitions.on_set_aside(now, &mut self.node, deleted),
-            JobResult::FreeSpace(dir, room) => self.partitions.on_free_space(&mut self.node, dir, room),
-            JobResult::Probed(dir, result) => {
-                self.partitions.on_probed(now, &mut self.node, dir, result, effects)
-            }
             JobResult::CheckpointsWritten(dir, result, table) => {
                 self.dirs.on_written(now.mono, &mut self.node, dir, result, table, effects);
             }
@@ -291,12 +250,15 @@ impl Shard {
             | JobResult::LoginStep(..)
             | JobResult::Quorum(_)
             | JobResult::Untracked => {}
+            done => self.partitions.on_job(&mut Cx { now, node: &mut self.node, effects }, done),
         }
     }
 
     fn on_read(&mut self, now: Now, token: Token, result: IoResult<Bytes>, effects: &mut Effects) {
         match token.issuer() {
-            Issuer::Partition => self.partitions.on_read(&mut self.node, token, result, effects),
+            Issuer::Partition => {
+                self.partitions.on_read(&mut Cx { now, node: &mut self.node, effects }, token, result)
+            }
             Issuer::Request => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.on_read(&mut turn, token, result);
@@ -364,11 +326,9 @@ impl Shard {
             }
             Issuer::Partition => {
                 self.partitions.on_repair_response(
-                    now,
-                    &mut self.node,
+                    &mut Cx { now, node: &mut self.node, effects },
                     token,
                     result.as_deref().ok(),
-                    effects,
                 );
             }
             Issuer::Untracked
@@ -418,10 +378,15 @@ impl Machine for Shard {
             Event::Closed { conn } => self.on_connection_event(now, effects, conn, Requests::on_closed),
             Event::Drained { conn } => self.on_connection_event(now, effects, conn, Requests::on_drained),
             Event::Appended { token, result, buffers } => {
-                self.partitions.on_appended(now, &mut self.node, token, result, buffers, effects);
+                self.partitions.on_appended(
+                    &mut Cx { now, node: &mut self.node, effects },
+                    token,
+                    result,
+                    buffers,
+                );
             }
             Event::Synced { token, result } => {
-                self.partitions.on_synced(now, &mut self.node, token, result, effects);
+                self.partitions.on_synced(&mut Cx { now, node: &mut self.node, effects }, token, result);
             }
             Event::Read { token, result } => self.on_read(now, token, result, effects),
             Event::CacheChecked { token, cached } => {
@@ -439,7 +404,7 @@ impl Machine for Shard {
                 self.with_tiered(now, effects, |tiered, turn| tiered.on_store(turn, token, result));
             }
             Event::Store { token, result } => {
-                self.partitions.on_store(now, &mut self.node, token, result, effects);
+                self.partitions.on_store(&mut Cx { now, node: &mut self.node, effects }, token, result);
             }
             Event::Mesh { from, message } => self.on_mesh(now, from, message, effects),
             Event::PeerRequest { from, token, .. } => {
@@ -467,7 +432,7 @@ impl Machine for Shard {
                 Timer::RetryVerification => {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
                     coordinators.retry_verifications(&mut turn);
-                    self.partitions.on_due(now, &mut self.node, due, effects);
+                    self.partitions.on_timer(&mut Cx { now, node: &mut self.node, effects }, due);
                 }
                 Timer::Unmute(conn) => {
                     let (requests, mut turn) = self.requests(now, effects);
@@ -504,12 +469,12 @@ impl Machine for Shard {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
                     coordinators.on_timer(&mut turn, key);
                 }
-                due => self.partitions.on_due(now, &mut self.node, due, effects),
+                due => self.partitions.on_timer(&mut Cx { now, node: &mut self.node, effects }, due),
             }
         }
         self.due = due;
         let resolved = self.node.resolve_stale();
-        self.partitions.configure(now, &mut self.node, resolved, effects);
+        self.partitions.configure(&mut Cx { now, node: &mut self.node, effects }, resolved);
         self.requests.connections().expire_auth(now.mono, &mut self.node, effects);
         self.links.tick(now.mono, &mut self.node, effects);
         self.deliver(now, effects);
@@ -517,12 +482,12 @@ impl Machine for Shard {
 
     fn finish(&mut self, now: Now, effects: &mut Effects) {
         self.resume_woken_fetches(now, effects);
-        if self.partitions.has_truncations() {
-            self.partitions.begin_truncations(now, &mut self.node, effects);
+        if !self.partitions.table.replication.pending_truncations.is_empty() {
+            self.partitions.begin_truncations(&mut Cx { now, node: &mut self.node, effects });
             self.deliver(now, effects);
             self.resume_woken_fetches(now, effects);
         }
-        if self.partitions.replication.held.deadline() <= now.mono {
+        if self.partitions.table.replication.held.deadline() <= now.mono {
             let (replicas, mut turn) = self.replicas(now, effects);
             replicas.check_held(&mut turn);
             self.deliver(now, effects);
@@ -530,7 +495,7 @@ impl Machine for Shard {
         }
         // This loops because a rejected requester may retry at once.
         while self.coordinators.has_writes()
-            || self.partitions.verifications.has_unsent()
+            || self.partitions.verifications().has_unsent()
             || self.shares.has_writes()
         {
             let (shares, mut turn) = self.shares(now, effects);
@@ -546,7 +511,7 @@ impl Machine for Shard {
         }
         let (replicas, mut turn) = self.replicas(now, effects);
         replicas.finish(&mut turn);
-        self.partitions.finish(now.mono, &mut self.node, effects);
+        self.partitions.finish(&mut Cx { now, node: &mut self.node, effects });
         self.links.finish(now.mono, &mut self.node, effects);
         if !self.node.pending_moves.is_empty() {
             let (requests, mut turn) = self.requests(now, effects);
@@ -608,7 +573,7 @@ impl Machine for Shard {
             .timers
             .deadline()
             .min(self.replicas.deadline())
-            .min(self.partitions.replication.held.deadline())
+            .min(self.partitions.table.replication.held.deadline())
             .min(self.links.deadline())
             .min(self.requests.deadline())
             .min(if self.node.stale_topics.is_empty() { Mono::NEVER } else { Mono(0) })

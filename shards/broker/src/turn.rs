@@ -13,6 +13,7 @@ use crate::messages::effect::Effects;
 use crate::messages::event::Event;
 use crate::node::Node;
 use crate::partitions::Partitions;
+use crate::partitions::cx::Cx;
 use crate::timing::laps::{Laps, TIMERS};
 use crate::timing::trace::{TurnEnd, Worker};
 
@@ -24,6 +25,14 @@ pub struct Turn<'a> {
     pub producer_ids: &'a mut ProducerIds,
     /// Collects the effects and the response bytes.
     pub effects: &'a mut Effects,
+}
+
+impl Turn<'_> {
+    /// The partitions, and the context that their methods take.
+    #[inline]
+    pub fn partitions_cx(&mut self) -> (&mut Partitions, Cx<'_>) {
+        (self.partitions, Cx { now: self.now, node: self.node, effects: self.effects })
+    }
 }
 
 /// Runs a turn of one pass in which no time passes, and whose responses are sent at once.

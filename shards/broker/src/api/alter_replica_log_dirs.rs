@@ -33,7 +33,7 @@ use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::node::Node;
-use crate::partitions::maintenance::moves::PREFERRED_MAX;
+use crate::partitions::tasks::moves::PREFERRED_MAX;
 use crate::report::log_dir_name;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {

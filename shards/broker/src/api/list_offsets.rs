@@ -27,7 +27,7 @@ use crate::api::gather::Gather;
 use crate::messages::ids::PartitionKey;
 use crate::messages::partition::{OffsetQuery, PartitionRequest, ReadEnd, ShardResponse};
 use crate::partitions::partition::list_offsets_error;
-use crate::partitions::search::special;
+use crate::partitions::partition::search::special;
 
 /// The replica id of consumers.
 const CONSUMER: i32 = -1;

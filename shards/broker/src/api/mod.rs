@@ -195,7 +195,7 @@ impl Cx<'_> {
     ) -> Option<ShardResponse> {
         let is_stuck = self.node.is_stuck(to);
         if is_stuck && !query.waits_for_stuck_owner() {
-            return Some(self.partitions.reject_for_owner(self.now.mono, key, &query));
+            return Some(self.partitions.table.reject_for_owner(self.now.mono, key, &query));
         }
         let message = Mesh::PartitionRequest { requester, key, request: query };
         if is_stuck {

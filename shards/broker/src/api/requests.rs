@@ -135,7 +135,9 @@ impl Requests {
             count += 1;
         }
         assert_eq!(waiting.len(), count, "every pending request is in flight on a connection");
-        for Requester { kind, row, .. } in partitions.watchers().filter(|requester| requester.core == core) {
+        for Requester { kind, row, .. } in
+            partitions.table.watchers().filter(|requester| requester.core == core)
+        {
             let RequesterKind::Client { conn, sequence } = kind else { continue };
             let request = RequestRef { conn, sequence };
             assert!(waiting.watches(request, row), "completed {request:?} has left a watch");

@@ -12,7 +12,7 @@ pub struct FileRange {
     pub file: FileRef,
     pub position: u64,
     pub len: u32,
-    /// A copy of the range from the shard's cache of recent writes (`partitions/tail.rs`).
+    /// A copy of the range from the shard's cache of recent writes (`partitions/partition/tail.rs`).
     pub copy: Option<Bytes>,
 }
 

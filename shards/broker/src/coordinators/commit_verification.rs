@@ -46,7 +46,7 @@ impl Coordinators {
             Some(State::Serving(served)) => served.journal.ends(producer),
             _ => false,
         };
-        is_required && (is_ending || !turn.partitions.has_transaction(key, producer, epoch))
+        is_required && (is_ending || !turn.partitions.table.has_transaction(key, producer, epoch))
     }
 
     /// Logs a TxnOffsetCommit that the group's partition rejects for its epoch. The transaction coordinator

@@ -316,7 +316,7 @@ impl Coordinators {
         self.stop(turn, key);
         if let Some(host) = self.hosts.remove(&key) {
             self.subscriptions.remove(&host.token);
-            turn.partitions.unwatch(internal_requester(self.core, host.token, 0), key);
+            turn.partitions.table.unwatch(internal_requester(self.core, host.token, 0), key);
         }
     }
 
@@ -332,13 +332,13 @@ impl Coordinators {
             // Fail fast: no write can commit, and the sending broker's other verifications would queue behind
             // this one.
             AnyRequest::Transaction(transactions::Request::AddPartitions(_))
-                if self.is_serving(key) && turn.partitions.is_under_min_isr(key) =>
+                if self.is_serving(key) && turn.partitions.table.is_under_min_isr(key) =>
             {
                 Self::reject(turn, requester, &incoming, ErrorCode::CoordinatorNotAvailable);
             }
             // Likewise, the requests of other groups would queue at the sender until this one timed out.
             AnyRequest::ShareState(_)
-                if self.has_uncommitted(key) && turn.partitions.is_under_min_isr(key) =>
+                if self.has_uncommitted(key) && turn.partitions.table.is_under_min_isr(key) =>
             {
                 Self::reject(turn, requester, &incoming, ErrorCode::CoordinatorNotAvailable);
             }
@@ -361,10 +361,12 @@ impl Coordinators {
         let AnyRequest::Group(request) = &incoming.request else { return };
         // Validate before writing: a rejected append also rolls back the later writes of other clients.
         let validation_error = match request {
-            Request::WriteMarker(marker) => turn.partitions.validation_error(key, Kind::Marker(*marker)),
+            Request::WriteMarker(marker) => {
+                turn.partitions.table.validation_error(key, Kind::Marker(*marker))
+            }
             Request::CommitInTransaction(commit) => {
                 let producer = (ProducerId(commit.producer_id), ProducerEpoch(commit.producer_epoch));
-                turn.partitions.validation_error(key, Kind::Transactional(producer.0, producer.1))
+                turn.partitions.table.validation_error(key, Kind::Transactional(producer.0, producer.1))
             }
             _ => None,
         };
@@ -375,7 +377,7 @@ impl Coordinators {
         match request {
             // The client retries until the transaction is resolved.
             Request::CommitInTransaction(commit)
-                if turn.partitions.is_in_doubt(key, ProducerId(commit.producer_id)) =>
+                if turn.partitions.table.is_in_doubt(key, ProducerId(commit.producer_id)) =>
             {
                 return Self::reject(turn, requester, &incoming, ErrorCode::CoordinatorLoadInProgress);
             }
@@ -483,7 +485,7 @@ impl Coordinators {
     fn on_partition_change(&mut self, turn: &mut Turn<'_>, key: PartitionKey, change: PartitionChange) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
         if let PartitionChange::Committed(_) = change {
-            turn.partitions.end_commit_wait(turn.now.mono, turn.node, key);
+            turn.partitions.table.end_commit_wait(turn.now.mono, turn.node, key);
         }
         match (&mut host.state, change) {
             (_, PartitionChange::Resigned) => return self.stop(turn, key),
@@ -532,7 +534,9 @@ impl Coordinators {
         let State::Loading(load) = &mut host.state else { return };
         if !load.is_busy {
             // If the log has been closed, a notification follows.
-            let Some((next, awaits_repair)) = turn.partitions.readable_from(key, load.next) else { return };
+            let Some((next, awaits_repair)) = turn.partitions.table.readable_from(key, load.next) else {
+                return;
+            };
             if awaits_repair && next < load.end {
                 // Without these records, groups would reset offsets that another replica still has.
                 return self.arm(turn, key, turn.now.mono.after_ms(100));
@@ -575,13 +579,17 @@ impl Coordinators {
             Some(range) => {
                 let generation = host.generation;
                 let chunk = load.chunk(range);
-                turn.effects.dir_job(JobQueue::Failover, turn.partitions.dir_of_log(key), move |disk| {
-                    JobResult::CoordinatorLoaded(Box::new(LoadedChunk {
-                        key,
-                        generation,
-                        result: io_result(chunk.run(disk)),
-                    }))
-                });
+                turn.effects.dir_job(
+                    JobQueue::Failover,
+                    turn.partitions.table.dir_of_log(key),
+                    move |disk| {
+                        JobResult::CoordinatorLoaded(Box::new(LoadedChunk {
+                            key,
+                            generation,
+                            result: io_result(chunk.run(disk)),
+                        }))
+                    },
+                );
             }
             // Compaction has removed all remaining records.
             None if fetched.error.is_none() && fetched.hw >= load.end => {

@@ -1,4 +1,4 @@
-//! Entries for the checkpoint files of a log dir. `partitions/maintenance/checkpoints.rs` collects, merges
+//! Entries for the checkpoint files of a log dir. `partitions/checkpoints.rs` collects, merges
 //! and writes them.
 
 use std::collections::BTreeMap;

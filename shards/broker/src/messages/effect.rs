@@ -44,8 +44,8 @@ pub enum Effect {
         file: FileRef,
         position: u64,
         len: u32,
-        /// A copy of the range from the cache of recent writes (`partitions/tail.rs`). If set, it is sent
-        /// instead of the file range.
+        /// A copy of the range from the cache of recent writes (`partitions/partition/tail.rs`). If set, it
+        /// is sent instead of the file range.
         copy: Option<Bytes>,
     },
     /// Queues a buffer without copying it.

@@ -27,7 +27,7 @@ impl LogLine {
         Self { file: std::panic::Location::caller().file(), level, message, fields }
     }
 
-    /// The source path within this crate, such as `partitions/maintenance/mod.rs`; empty for other crates.
+    /// The source path within this crate, such as `partitions/tasks/rounds.rs`; empty for other crates.
     #[must_use]
     pub fn source_path(&self) -> &'static str {
         self.file.split_once("broker/src/").map_or("", |(_, path)| path)

@@ -383,7 +383,8 @@ pub enum Alternative {
     AfterHole(Offset),
 }
 
-/// A copy of a range of a segment file, from the shard's cache of recent writes (`partitions/tail.rs`).
+/// A copy of a range of a segment file, from the shard's cache of recent writes
+/// (`partitions/partition/tail.rs`).
 #[derive(Default)]
 pub struct TailBytes {
     pub position: u64,

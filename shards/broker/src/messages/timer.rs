@@ -38,7 +38,7 @@ pub enum Timer {
     SlowReplicas,
     /// Retries file work that failed for lack of a resource.
     RetryFileWork,
-    /// Frees the old chunks of the cache of recent writes (`partitions/tail.rs`).
+    /// Frees the old chunks of the cache of recent writes (`partitions/partition/tail.rs`).
     TailExpiry,
     /// Removes deleted files after their delay.
     Removal,

@@ -8,7 +8,7 @@
 //! Invariants:
 //! - A device without recent appends for clients delays nothing. With `corelog.disk.gate=false`, none counts.
 //! - Compaction and tiering keep up with the appends to their own topics. Catch-ups (`replicas/pace.rs`) and
-//!   moves (`partitions/maintenance/moves.rs`) see to that themselves.
+//!   moves (`partitions/tasks/moves/`) see to that themselves.
 //! - Catch-ups and moves together get at least a tenth of the device, however many of them run.
 //! - No step waits longer than [`WAIT_MS_MAX`].
 

@@ -32,7 +32,7 @@ pub struct Shared {
     pub replica_counts: ReplicaCounts,
     /// Bytes of cold reads that all shards hold between disks and sockets.
     pub cold_bytes: Arc<AtomicU64>,
-    /// Counts the bytes that pass through the page cache (`partitions/page_cache.rs`).
+    /// Counts the bytes that pass through the page cache (`partitions/table/page_cache.rs`).
     pub page_cache_steps: Arc<AtomicU64>,
     pub fetch_sessions_count: Arc<AtomicUsize>,
     pub loads: Loads,

@@ -1,5 +1,5 @@
 //! The broker that this node's leaders keep out of their ISRs for being slow (`corelog.failover=fast`). It
-//! may be this broker itself. All shards share it; `partitions/replication/slow.rs` finds the broker, and
+//! may be this broker itself. All shards share it; `partitions/tasks/slow.rs` finds the broker, and
 //! `health/slow_broker.rs` decides for how long.
 //!
 //! Fetch has no field for a follower's own state, so the follower shows it by its `MaxWaitMs`.

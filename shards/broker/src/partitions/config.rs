@@ -5,8 +5,11 @@ use storage::LogConfig;
 use storage::config::Tiering;
 use storage::remote::records::METADATA_TOPIC;
 
-use super::remote;
 use crate::node::{Node, TopicEntry};
+
+/// The space preallocated in each partition of `__remote_log_metadata`. Local retention can free a full disk
+/// only after segment copies are recorded there. Half of this holds the records of about 400 copies.
+pub(super) const METADATA_RESERVE_BYTES: u64 = 256 << 10;
 
 pub(super) fn log_config(topic: &TopicEntry, node: &Node) -> LogConfig {
     LogConfig {
@@ -43,7 +46,7 @@ pub fn topic_log_config(name: &str, config: &TopicConfig, has_remote_store: bool
         has_live_start: config.is_compacted() || is_internal,
         file_delete_delay_ms: config.file_delete_delay_ms,
         preallocate: config.preallocate,
-        reserve_bytes: if name == METADATA_TOPIC { remote::METADATA_RESERVE_BYTES } else { 0 },
+        reserve_bytes: if name == METADATA_TOPIC { METADATA_RESERVE_BYTES } else { 0 },
         tiering,
         ..LogConfig::default()
     }

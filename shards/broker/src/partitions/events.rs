@@ -1,184 +1,311 @@
-//! The INFO messages about this shard's partitions: created, deleted, role, configs, segment deletion, fenced
-//! producers.
-//!
-//! Clients can trigger all of them in bulk, so all are rate-limited. `docs/logging.md` lists their fields.
+//! Routes a shard's events to the floor or the task that owns them: completed I/O and jobs, timers, messages
+//! of other cores, and the end of a pass. It decides nothing.
 
-use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use metadata::delta::Delta;
-use metadata::image::Image;
-use metadata::records::{Resource, ResourceKind};
-use metadata::topics;
-use protocol::{BrokerId, Mono};
-use storage::batch::BatchInfo;
-use storage::log::Deleted;
-use storage::names::DirName;
+use bytes::Bytes;
+use protocol::{Mono, Now};
+use storage::store::StoreResult;
+use storage::work::SyncPlan;
 
-use super::partition::{Partition, Role};
-use crate::messages::effect::Effects;
-use crate::messages::ids::PartitionKey;
-use crate::messages::log::Level;
-use crate::node::Node;
+use super::Partitions;
+use super::cx::Cx;
+use super::data_path::verifications::Verifications;
+use super::data_path::{appends, early, failures, file_work, leading, searches};
+use super::lifecycle::roles;
+use super::table::operation::Operation;
+use super::tasks::{free_space, missing_files, retention};
+use crate::messages::ids::{CoreId, PartitionKey, Token};
+use crate::messages::io::IoResult;
+use crate::messages::job::JobResult;
+use crate::messages::mesh::{CleanerPermit, MetadataUpdate};
+use crate::messages::partition::ShardResponse;
+use crate::messages::timer::Timer;
+use crate::node::{Node, TopicEntry};
 
-impl Partition {
-    pub(super) fn log_created(&self, now: Mono, node: &mut Node, effects: &mut Effects) {
-        let dir = &node.identity.dirs[usize::from(self.dir)].path;
-        node.log_limiter.log(now, effects, Level::Info, "created partition log", || {
-            vec![
-                self.name_field(),
-                ("topic.id", self.key.topic.to_string()),
-                ("dir", dir.display().to_string()),
-            ]
-        });
+impl Partitions {
+    /// Applies a metadata update.
+    pub fn publish(&mut self, cx: &mut Cx<'_>, update: &MetadataUpdate) {
+        self.lifecycle.publish(cx, &mut self.table, &mut self.tasks, update);
+        self.handle_notices(cx);
     }
 
-    /// Called after the role or the leader epoch has changed.
-    pub(super) fn log_role(
-        &self,
-        now: Mono,
-        node: &mut Node,
-        state: &topics::Partition,
-        effects: &mut Effects,
-    ) {
-        let message = match self.role {
-            Role::Leader(_) => "became leader",
-            Role::Follower(BrokerId::NONE, _) => "partition has no leader",
-            Role::Follower(..) => "became follower",
-            // The failure of the log dir is logged once for all its partitions.
-            Role::Offline => return,
-        };
-        node.log_limiter.log(now, effects, Level::Info, message, || {
-            vec![
-                self.name_field(),
-                self.epoch_field(),
-                ("leader", state.leader.to_string()),
-                ("isr", broker_list(&state.isr)),
-                ("replicas", broker_list(&state.replicas)),
-                ("end", self.log.end().to_string()),
-                ("high.watermark", self.hw().to_string()),
-            ]
-        });
+    /// Applies the new configs of these topics.
+    pub fn configure(&mut self, cx: &mut Cx<'_>, topics: Vec<Arc<TopicEntry>>) {
+        roles::configure(cx, &mut self.table, &mut self.tasks, topics);
+        self.handle_notices(cx);
     }
 
-    pub(super) fn log_deleted_segments(
-        &self,
-        now: Mono,
-        node: &mut Node,
-        deleted: Deleted,
-        effects: &mut Effects,
-    ) {
-        let reasons = [
-            (deleted.below_start, "below the log start offset"),
-            (deleted.by_size, "retention.bytes exceeded"),
-            (deleted.by_time, "retention.ms exceeded"),
-        ];
-        for (count, reason) in reasons.into_iter().filter(|(count, _)| *count > 0) {
-            node.log_limiter.log(now, effects, Level::Info, "deleting segments", || {
-                vec![
-                    self.name_field(),
-                    self.epoch_field(),
-                    ("count", count.to_string()),
-                    ("start", self.log.log_start().to_string()),
-                    ("reason", reason.to_owned()),
-                ]
-            });
+    pub fn on_appended(&mut self, cx: &mut Cx<'_>, token: Token, result: IoResult<()>, buffers: Vec<Bytes>) {
+        self.table.recycle(buffers);
+        if let Some((key, _)) = self.table.end(token) {
+            appends::on_appended(cx, &mut self.table, key, token, result);
+            self.step(cx, key);
         }
     }
 
-    pub(super) fn log_deleted_local_segments(
-        &self,
-        now: Mono,
-        node: &mut Node,
-        deleted: Deleted,
-        effects: &mut Effects,
-    ) {
-        let reasons = [
-            (deleted.by_size, "local.retention.bytes exceeded"),
-            (deleted.by_time, "local.retention.ms exceeded"),
-        ];
-        for (count, reason) in reasons.into_iter().filter(|(count, _)| *count > 0) {
-            node.log_limiter.log(
-                now,
-                effects,
-                Level::Info,
-                "deleting local segments that are in remote storage",
-                || {
-                    vec![
-                        self.name_field(),
-                        self.epoch_field(),
-                        ("count", count.to_string()),
-                        ("local.start", self.log.local_start().to_string()),
-                        ("reason", reason.to_owned()),
-                    ]
-                },
-            );
+    pub fn on_synced(&mut self, cx: &mut Cx<'_>, token: Token, result: IoResult<()>) {
+        if let Some((key, Operation::Sync(plan))) = self.table.end(token) {
+            self.complete_sync(cx, key, plan, result);
+            self.step(cx, key);
         }
     }
 
-    #[cold]
-    pub(super) fn log_fenced_producer(
-        &self,
-        now: Mono,
-        node: &mut Node,
-        batch: &BatchInfo,
-        transactional_id: Option<&str>,
-        effects: &mut Effects,
-    ) {
-        node.log_limiter.log(now, effects, Level::Info, "rejected a request from a fenced producer", || {
-            let mut fields = vec![
-                ("producer.id", batch.producer_id.to_string()),
-                ("producer.epoch", batch.producer_epoch.to_string()),
-            ];
-            let current = self.log.producers().get(batch.producer_id);
-            fields.extend(current.map(|entry| ("current.epoch", entry.epoch.to_string())));
-            fields.extend([("api", "Produce".to_owned()), self.name_field()]);
-            // The client chooses the id, which may have 32,767 bytes.
-            fields.extend(transactional_id.map(|id| ("transactional.id", id.chars().take(512).collect())));
-            fields
-        });
+    /// Handles a completed read of a search.
+    pub fn on_read(&mut self, cx: &mut Cx<'_>, token: Token, result: IoResult<Bytes>) {
+        self.path.searches.on_read(cx, &mut self.table, token, result);
+        self.handle_notices(cx);
     }
 
-    pub(super) fn name_field(&self) -> (&'static str, String) {
-        ("partition", DirName::current(&self.topic, self.key.partition))
+    /// The remote store has responded.
+    pub fn on_store(&mut self, cx: &mut Cx<'_>, token: Token, result: StoreResult) {
+        let Self { tasks, path, table, .. } = self;
+        if path.recalls.awaits_store(token) {
+            path.recalls.on_store(cx, table, token, result);
+        } else if tasks.remote_reads.awaits_store(token) {
+            tasks.remote_reads.on_store(cx, table, path, token, result);
+        } else {
+            tasks.restores.on_store(cx, table, token, result);
+        }
+        self.handle_notices(cx);
     }
-}
 
-/// Called when the metadata no longer assigns a partition to this broker.
-pub(super) fn log_deleted(now: Mono, node: &mut Node, topic: &str, key: PartitionKey, effects: &mut Effects) {
-    let exists = node.image.partition(key.topic, key.partition).is_some();
-    let reason = if exists { "replica reassigned" } else { "topic deleted" };
-    node.log_limiter.log(now, effects, Level::Info, "deleting partition log", || {
-        vec![
-            ("partition", DirName::current(topic, key.partition)),
-            ("topic.id", key.topic.to_string()),
-            ("reason", reason.to_owned()),
-        ]
-    });
-}
-
-/// Logs the changed keys of topics and of this broker. Values can be secret and are left out.
-pub(super) fn log_configs(now: Mono, node: &mut Node, before: &Image, delta: &Delta, effects: &mut Effects) {
-    for resource in &delta.configs {
-        let subject = match resource.kind {
-            ResourceKind::TOPIC if node.image.topic_named(&resource.name).is_some() => {
-                ("topic", &*resource.name)
+    pub fn on_job(&mut self, cx: &mut Cx<'_>, done: JobResult) {
+        let Self { lifecycle, tasks, path, table } = self;
+        match done {
+            JobResult::FileWork(token, result) => self.on_file_work(cx, token, result),
+            JobResult::HoleMeasured(token, hole) => {
+                if let Some((key, requester, blocked)) = searches::on_hole_measured(cx, table, token, hole) {
+                    // The response depends on whether the repair takes the hole for lost.
+                    self.handle_notices(cx);
+                    self.path.searches.retry_blocked(cx, &mut self.table, key, requester, blocked);
+                }
             }
-            _ if *resource == Resource::broker(node.identity.id) => ("broker", &*resource.name),
-            _ if *resource == Resource::cluster() => ("broker", "default"),
-            _ => continue,
-        };
-        let old = before.config(resource);
-        let new = node.image.config(resource);
-        node.log_limiter.log(now, effects, Level::Info, "applied dynamic config", || {
-            let keys = old.into_iter().chain(new).flat_map(|config| config.keys().map(String::as_str));
-            let changed: BTreeSet<&str> = keys
-                .filter(|key| old.and_then(|it| it.get(*key)) != new.and_then(|it| it.get(*key)))
-                .collect();
-            vec![(subject.0, subject.1.to_owned()), ("keys", Vec::from_iter(changed).join(","))]
-        });
+            JobResult::RecordSearched(token, found) => {
+                path.searches.on_record_searched(cx, table, token, found)
+            }
+            JobResult::FilesSuspect(suspects) => {
+                for (key, segment) in suspects {
+                    failures::maybe_check_files(cx, table, key, Some(segment));
+                }
+            }
+            JobResult::FilesChecked(token, result) => {
+                missing_files::on_files_checked(cx, table, token, result)
+            }
+            JobResult::Scrubbed(token, step) => tasks.scrubber.on_scrubbed(cx, table, token, *step),
+            JobResult::Repaired(token, step) => tasks.repairs.on_job(cx, table, token, *step),
+            JobResult::Cleaned(token, step) => tasks.cleaner.on_cleaned(cx, table, token, *step),
+            JobResult::Moved(token, step) => tasks.moves.on_moved(cx, table, token, *step),
+            JobResult::FreeSpace(dir, space) => free_space::on_measured(table, cx.node, dir, space),
+            JobResult::Probed(dir, result) => tasks.unwritable.on_probed(cx, table, dir, result),
+            JobResult::Truncated(token, log) => lifecycle.on_truncated(cx, table, tasks, token, log),
+            JobResult::LogsOpened(opened) => lifecycle.on_logs_opened(cx, table, tasks, opened),
+            JobResult::LogsClosed(closed) => lifecycle.on_logs_closed(cx, table, tasks, closed),
+            JobResult::DirsRenamed(renamed) => lifecycle.on_dirs_renamed(cx, table, tasks, renamed),
+            JobResult::SetAside(deleted) => lifecycle.on_set_aside(table, tasks, cx.now, cx.node, deleted),
+            // Other modules own these jobs.
+            JobResult::SaltedPassword(..)
+            | JobResult::TokenCredential(_)
+            | JobResult::LoginStep(..)
+            | JobResult::AuthenticationStep(_)
+            | JobResult::Validated(_)
+            | JobResult::ResponseBody(..)
+            | JobResult::GroupsDecoded(..)
+            | JobResult::SecurityValidated(_)
+            | JobResult::TelemetrySubscribed(_)
+            | JobResult::TelemetryPushed(_)
+            | JobResult::Share(..)
+            | JobResult::Tiered(..)
+            | JobResult::CheckpointsWritten(..)
+            | JobResult::CoordinatorLoaded(_)
+            | JobResult::CoordinatorComputed(_)
+            | JobResult::Quorum(_)
+            | JobResult::Untracked => {}
+        }
+        self.handle_notices(cx);
     }
-}
 
-pub(super) fn broker_list(ids: &[BrokerId]) -> String {
-    ids.iter().map(BrokerId::to_string).collect::<Vec<_>>().join(",")
+    pub fn on_timer(&mut self, cx: &mut Cx<'_>, timer: Timer) {
+        let Self { lifecycle, tasks, path, table } = self;
+        if table.are_closing() && !matches!(timer, Timer::RemoteRead(_)) {
+            return;
+        }
+        match timer {
+            Timer::ProduceTimeout(key) => appends::expire_produces(table, cx.now, cx.node, key),
+            Timer::DeleteRecordsTimeout(key) => leading::settle_leader(table, cx.now, cx.node, key),
+            Timer::EarlyRequestTimeout(key) => early::expire(table, cx.now, cx.node, key),
+            Timer::RetryVerification => path.transactions.retry_verifications(cx.now, cx.node),
+            Timer::TailExpiry => path.tail.expire(cx.now.mono),
+            Timer::RemoteRead(token) => tasks.remote_reads.on_timer(cx, table, path, token),
+            Timer::Maintenance(round) => tasks.on_round_timer(cx, table, round),
+            Timer::MaintenanceSlice => tasks.continue_rounds(cx, table),
+            Timer::Clean(key) => tasks.cleaner.on_timer(cx, table, key),
+            Timer::Repair(key) => tasks.repairs.on_timer(cx, table, key),
+            Timer::Scrub => tasks.scrubber.on_timer(cx, table),
+            Timer::Move(key) => tasks.moves.wake(cx, table, key),
+            Timer::Unwritable(key) => tasks.unwritable.on_timer(cx, table, key),
+            Timer::Probe(dir) => tasks.unwritable.probe(cx, table, dir),
+            Timer::SlowReplicas => tasks.slow.on_timer(cx, table),
+            Timer::RetryFileWork => tasks.retry_file_work(cx, table),
+            Timer::Removal => tasks.remover.remove_due(cx, table, |table, node, key, dir| {
+                lifecycle.release_deleted(table, node, key, dir)
+            }),
+            Timer::RetryOpen(key) => lifecycle.on_retry_timer(cx, table, tasks, key),
+            // Other modules own these timers.
+            Timer::Request(_)
+            | Timer::Unmute(_)
+            | Timer::ConnectionMove
+            | Timer::Coordinator(_)
+            | Timer::RetryShareState(_)
+            | Timer::SharePartition(_)
+            | Timer::ShareFetch(_)
+            | Timer::ShareWait(_)
+            | Timer::ShareWatch(_)
+            | Timer::Tiered
+            | Timer::CheckpointRetry(_)
+            | Timer::Listings => {}
+        }
+        self.handle_notices(cx);
+    }
+
+    /// Continues the operation that waited for a checkpoint write, which may have failed.
+    pub fn on_checkpointed(&mut self, cx: &mut Cx<'_>, token: Token, is_durable: bool) {
+        let Self { lifecycle, tasks, table, .. } = self;
+        let Some((key, operation)) = table.end(token) else { return };
+        match operation {
+            Operation::CheckpointMove => {
+                tasks.moves.on_move_checkpointed(cx, table, key);
+                self.step(cx, key);
+            }
+            Operation::CheckpointStart(start) => {
+                if retention::on_start_checkpointed(table, key, start) {
+                    tasks.apply_retention(cx, table, key);
+                }
+                self.step(cx, key);
+            }
+            Operation::Repair => tasks.repairs.on_checkpointed(cx, table, key, is_durable),
+            Operation::Truncate => lifecycle.on_truncation_checkpointed(cx, table, tasks, key, is_durable),
+            _ => lifecycle.on_checkpoint_removed(key),
+        }
+        self.handle_notices(cx);
+    }
+
+    /// Handles a message between the cleaners of two shards.
+    pub fn on_cleaner_permit(&mut self, cx: &mut Cx<'_>, from: CoreId, permit: CleanerPermit) {
+        let is_moving = |key| self.tasks.moves.is_moving(key);
+        self.tasks.cleaner.handle_permit(cx, &mut self.table, from, permit, is_moving);
+    }
+
+    /// Records the preferred log dirs of partitions that this broker does not have yet.
+    pub fn prefer(&mut self, wanted: &[(Arc<str>, i32, u16)]) {
+        self.tasks.moves.prefer(wanted);
+    }
+
+    /// A deleted topic has freed the directory name of a new log.
+    pub fn on_name_freed(&mut self, cx: &mut Cx<'_>, key: PartitionKey) {
+        self.lifecycle.on_name_freed(cx, &mut self.table, &mut self.tasks, key);
+        self.handle_notices(cx);
+    }
+
+    pub fn on_dir_failed(&mut self, cx: &mut Cx<'_>, dir: u16) {
+        failures::on_dir_failed(&mut self.table, dir);
+        self.handle_notices(cx);
+    }
+
+    /// Another module has missed one of the log's files.
+    pub fn maybe_check_files(&mut self, cx: &mut Cx<'_>, key: PartitionKey) {
+        failures::maybe_check_files(cx, &mut self.table, key, None);
+    }
+
+    /// The watchdog takes a replica out of the ISR, or lets it rejoin.
+    pub fn set_suspended(&mut self, node: &Node, key: PartitionKey, is_suspended: bool) {
+        self.tasks.unwritable.set_suspended(&mut self.table, node, key, is_suspended);
+    }
+
+    /// A shard of this broker was stuck, so followers got errors and are still backing off.
+    pub fn excuse_followers(&mut self, now: Mono) {
+        self.tasks.slow.excuse_followers(now, &self.table.identity);
+    }
+
+    /// The requests to transaction coordinators that this pass has gathered.
+    #[inline]
+    pub fn verifications(&mut self) -> &mut Verifications {
+        &mut self.path.transactions.verifications
+    }
+
+    /// Handles the coordinator's AddPartitionsToTxn response.
+    pub fn on_verification_response(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        response: ShardResponse,
+    ) {
+        self.path.transactions.on_verification_response(&mut self.table, now, node, token, response);
+    }
+
+    /// Starts to close all logs for a clean shutdown.
+    pub fn close_all(&mut self, cx: &mut Cx<'_>) {
+        self.lifecycle.close_all(cx, &mut self.table, &mut self.tasks);
+        self.handle_notices(cx);
+    }
+
+    /// Starts the pending truncations of logs that have no operation in flight.
+    pub fn begin_truncations(&mut self, cx: &mut Cx<'_>) {
+        self.lifecycle.begin_truncations(cx, &mut self.table, &mut self.tasks);
+        self.handle_notices(cx);
+    }
+
+    /// Ends a pass: writes the queued batches, and renames the directories of removed replicas.
+    #[inline]
+    pub fn finish(&mut self, cx: &mut Cx<'_>) {
+        let now = cx.now.mono;
+        self.path.write_queued(cx, &mut self.table, |node, partition| {
+            self.tasks.slow.on_write(now, node, partition)
+        });
+        if self.lifecycle.has_leaving() {
+            self.lifecycle.rename_leaving(cx, &mut self.table);
+        }
+    }
+
+    fn on_file_work(&mut self, cx: &mut Cx<'_>, token: Token, result: IoResult<()>) {
+        let Self { tasks, table, .. } = self;
+        tasks.remover.on_removed(cx, table, token, result);
+        let Some((key, operation)) = table.end(token) else { return };
+        match operation {
+            Operation::Sync(plan) => self.complete_sync(cx, key, plan, result),
+            Operation::Rollback(back) => file_work::on_rollback_completed(cx, table, key, back, result),
+            Operation::Work(work) => file_work::on_completed(cx, table, key, *work, result),
+            Operation::Replace(replacing) => tasks.cleaner.on_replaced(cx, table, key, replacing, result),
+            Operation::Clean => tasks.cleaner.end(table, cx.node, key),
+            Operation::Close { .. }
+            | Operation::Rename(_)
+            | Operation::RemoveCheckpoint
+            | Operation::CheckpointMove
+            | Operation::CheckpointStart(_)
+            | Operation::Move
+            | Operation::Scrub
+            | Operation::FileCheck
+            | Operation::Repair
+            | Operation::Truncate
+            | Operation::Append
+            | Operation::Search(..)
+            | Operation::CorruptionScan(..)
+            | Operation::Open(_) => {}
+        }
+        self.step(cx, key);
+    }
+
+    fn complete_sync(
+        &mut self,
+        cx: &mut Cx<'_>,
+        key: PartitionKey,
+        plan: Box<SyncPlan>,
+        result: IoResult<()>,
+    ) {
+        if file_work::on_synced(cx, &mut self.table, key, plan, result) {
+            self.tasks.idle.on_synced(cx, &mut self.table, key);
+            file_work::after_write(cx, &mut self.table, key);
+        }
+    }
 }

@@ -9,9 +9,24 @@
 //!   data after a missing batch, not even in the next segment.
 //! - No batch that was planned after a failed write is kept or acknowledged.
 
+pub(super) mod assignment;
+pub(super) mod events;
 mod expiry;
+mod find;
+pub mod following;
 pub mod held;
+mod holes;
+pub mod isr;
+pub(super) mod leading;
 mod progress;
+pub mod reads;
+
+mod remote;
+pub mod search;
+mod shard_watches;
+pub(super) mod tail;
+pub(super) mod task_state;
+mod transactions;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -34,20 +49,14 @@ use crate::messages::ids::{PartitionKey, Requester, Token};
 use crate::messages::io::IoResult;
 use crate::messages::partition::{Acks, ErrorDetails, PartitionChange, Progress, ShardResponse};
 use crate::metrics::TopicSlot;
-
-use super::assignment::Assignment;
-use super::lifecycle::state::Availability;
-use super::maintenance::ScheduleState;
-use super::maintenance::cleaner::CleanerState;
-use super::maintenance::idle::IdleState;
-use super::maintenance::retention::RetentionState;
-use super::reads::{Fired, Watch};
-use super::remote::retention::TieredRetentionState;
-use super::replication::following::Following;
-use super::replication::isr::Isr;
-use super::replication::leading::Deletion;
-use super::shard_watches::ShardWatch;
-use super::tail::{LogTail, Tail};
+use assignment::Assignment;
+use following::Following;
+use isr::Isr;
+use leading::Deletion;
+use reads::{Fired, Watch};
+use shard_watches::ShardWatch;
+use tail::{LogTail, Tail};
+use task_state::{Availability, CleanerState, IdleState, RetentionState, ScheduleState};
 
 /// This broker's role for the partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -60,20 +69,20 @@ pub enum Role {
 }
 
 /// A produce that waits for its batch.
-struct Produce {
-    requester: Requester,
+pub(in crate::partitions) struct Produce {
+    pub requester: Requester,
     /// The batch is a transaction marker.
-    is_marker: bool,
-    is_idempotent: bool,
+    pub is_marker: bool,
+    pub is_idempotent: bool,
     /// Exclusive.
-    end: Offset,
-    base: Offset,
-    log_append_time: Timestamp,
-    acks: Acks,
+    pub end: Offset,
+    pub base: Offset,
+    pub log_append_time: Timestamp,
+    pub acks: Acks,
     /// When the wait for replicas times out.
-    deadline: Mono,
+    pub deadline: Mono,
     /// Since when it waits only for replicas; `NEVER` before that.
-    written_at: Mono,
+    pub written_at: Mono,
 }
 
 /// Batches that are contiguous in a file and share one write.
@@ -113,7 +122,7 @@ pub struct Partition {
     pub(super) following: Following,
     pub(super) deletions: Vec<Deletion>,
     pub(super) retention: RetentionState,
-    pub(super) tiered_retention: TieredRetentionState,
+
     /// The unfinished copies in the remote index that this broker has found to lack an object.
     pub incomplete_copies: Vec<Uuid>,
     pub(super) cleaner: CleanerState,
@@ -122,7 +131,7 @@ pub struct Partition {
     /// The first offset of each transaction that was open when the log was opened. Its producer cannot write
     /// here until the coordinator has resolved the transaction.
     pub in_doubt: Map<ProducerId, Offset>,
-    /// Whether the partition is in `Partitions::dirty`.
+    /// Whether the partition is in `Table::dirty`.
     pub dirty: bool,
     pub(super) schedule: ScheduleState,
     pub(super) idle: IdleState,
@@ -169,7 +178,7 @@ impl Partition {
             following: Following::default(),
             deletions: Vec::new(),
             retention: RetentionState::default(),
-            tiered_retention: TieredRetentionState::default(),
+
             incomplete_copies: Vec::new(),
             cleaner: CleanerState::default(),
             producers_dropped: 0,

@@ -15,7 +15,7 @@ use super::{Backoff, by_topic, error_of};
 use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::log::Level;
 use crate::messages::peer::Peer;
-use crate::partitions::replication::isr::Proposal;
+use crate::partitions::partition::isr::Proposal;
 use crate::peers;
 use crate::turn::Turn;
 
@@ -39,7 +39,7 @@ impl AlterPartitionSender {
             return Some(self.backoff.until);
         }
         let keys = std::iter::from_fn(|| self.unsent.pop_first());
-        let proposals = keys.filter_map(|key| Some((key, turn.partitions.proposal(key)?.clone())));
+        let proposals = keys.filter_map(|key| Some((key, turn.partitions.table.proposal(key)?.clone())));
         let proposals: Vec<_> = proposals.take(PARTITIONS_MAX).collect();
         if proposals.is_empty() {
             return None;
@@ -90,14 +90,8 @@ impl AlterPartitionSender {
                     }
                     error => Err(error),
                 };
-                turn.partitions.on_alter_partition_response(
-                    turn.now,
-                    turn.node,
-                    key,
-                    &proposal,
-                    result,
-                    turn.effects,
-                )
+                let (partitions, cx) = &mut turn.partitions_cx();
+                partitions.on_alter_partition_response(cx, key, &proposal, result)
             });
             if must_retry {
                 has_failed = true;

@@ -26,8 +26,8 @@ use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::log::Level;
 use crate::messages::peer::Peer;
 use crate::node::disk_budget::{Background, WAIT_MS_MAX};
-use crate::partitions::replication::following::{Position, Readiness};
-use crate::partitions::replication::restore::TierBoundary;
+use crate::partitions::partition::following::{Position, Readiness};
+use crate::partitions::tasks::restore::TierBoundary;
 use crate::peers;
 use crate::turn::Turn;
 
@@ -337,8 +337,7 @@ impl Fetcher {
         if self.has_misplaced() || !self.leaving.is_empty() {
             wait_ms = wait_ms.min(HAND_OVER_WAIT_MS_MAX);
         }
-        let wait_ms =
-            turn.partitions.replication.slow.fetch_wait_ms(now, &turn.node.identity, wait_ms as i32);
+        let wait_ms = turn.partitions.fetch_wait_ms(now, wait_ms as i32);
         let Some(request) = self.session.request(turn.node, wait_ms) else { return backoff_end };
         let is_catch_up = matches!(self.purpose, Purpose::CatchUp(_));
         let max_bytes = request.max_bytes.min(size_max);
@@ -388,7 +387,7 @@ impl Fetcher {
         state.is_dirty = false;
         // Only a response shows that a replica is behind, and the catch-up fetcher may have had none yet.
         let may_be_behind = state.behind_hw.is_some() || matches!(self.purpose, Purpose::CatchUp(_));
-        let is_catching_up = may_be_behind && turn.partitions.is_catching_up(now, key);
+        let is_catching_up = may_be_behind && turn.partitions.table.is_catching_up(now, key);
         let must_leave = match self.purpose {
             Purpose::Tail => is_catching_up,
             // It goes by way of the tail fetcher, which then expects it back.
@@ -400,7 +399,7 @@ impl Fetcher {
             self.leaving.push(key);
             return self.session.set(key, None);
         }
-        match turn.partitions.readiness(turn.now, turn.node, key) {
+        match turn.partitions.table.readiness(turn.now, turn.node, key) {
             Readiness::Ready(position) => {
                 let sent = state.sent.replace(position);
                 let was_served = std::mem::take(&mut state.was_served);
@@ -497,18 +496,18 @@ impl Fetcher {
                     pace.on_committed(entry.high_watermark.saturating_sub(hw));
                 }
                 if let (Purpose::CatchUp(_), Some(records)) = (&self.purpose, &entry.records) {
-                    let dir = turn.partitions.dir_of_log(key);
+                    let dir = turn.partitions.table.dir_of_log(key);
                     let size = records.len() as u64;
                     allowed_at =
                         allowed_at.max(turn.node.charge_background(now, dir, Background::CatchUp, size));
                 }
                 let read_at = if is_pipelined { Offset(entry.start_offset) } else { sent.offset };
                 state.on_entry(turn, read_at, entry, is_weighed);
-                let Turn { partitions, node, effects, .. } = turn;
+                let (partitions, cx) = &mut turn.partitions_cx();
                 let result = if is_pipelined {
-                    partitions.replicate_ahead(turn.now, node, key, &sent, entry, body, effects)
+                    partitions.replicate_ahead(cx, key, &sent, entry, body)
                 } else if entry.error_code == 0 {
-                    Some(partitions.replicate(turn.now, node, key, &sent, entry, body, effects))
+                    Some(partitions.replicate(cx, key, &sent, entry, body))
                 } else {
                     state.mark_dirty(key, &mut self.dirty);
                     self.on_error(turn, key, sent, entry);
@@ -522,7 +521,7 @@ impl Fetcher {
                     Some(Ok(())) if has_records(entry) || entry.end_offset >= 0 => {
                         state.was_served = true;
                         self.session.last_served = Some(key);
-                        if !is_steady || !turn.partitions.is_writing(key) {
+                        if !is_steady || !turn.partitions.table.is_writing(key) {
                             state.mark_dirty(key, &mut self.dirty);
                         } else if self.pipeline.is_none() {
                             self.writing.insert(key);

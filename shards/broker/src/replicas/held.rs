@@ -15,8 +15,8 @@ use super::session::replica_state;
 use super::{by_topic, error_of};
 use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::peer::Peer;
-use crate::partitions::partition::held::LeaderLog;
-use crate::partitions::replication::following::BEYOND;
+use crate::partitions::data_path::held::LeaderLog;
+use crate::partitions::partition::following::BEYOND;
 use crate::peers;
 use crate::turn::Turn;
 
@@ -29,7 +29,8 @@ pub(super) struct EpochQueries {
 impl EpochQueries {
     pub fn send(&mut self, turn: &mut Turn<'_>) {
         let mut by_leader: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for (key, query) in turn.partitions.check_held(turn.now.mono, turn.node, turn.effects) {
+        let (partitions, cx) = &mut turn.partitions_cx();
+        for (key, query) in partitions.check_held(cx) {
             by_leader.entry((query.leader, query.is_replica)).or_default().push((key, query));
         }
         by_leader.retain(|to, _| !self.in_flight.contains_key(to));
@@ -85,7 +86,8 @@ impl EpochQueries {
                     log_start: Offset(entry.log_start_offset),
                     hw: Offset(entry.high_watermark),
                 };
-                turn.partitions.on_leader_log(turn.node, key, *epoch, &log);
+                let (partitions, cx) = &mut turn.partitions_cx();
+                partitions.on_leader_log(cx, key, *epoch, &log);
             }
         }
         true

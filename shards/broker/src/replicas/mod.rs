@@ -68,7 +68,7 @@ impl Replicas {
 
     pub fn on_response(&mut self, turn: &mut Turn<'_>, token: Token, result: &Result<Bytes, PeerError>) {
         if self.epoch_queries.on_response(turn, token, result.as_deref().ok())
-            || turn.partitions.are_closing()
+            || turn.partitions.table.are_closing()
         {
             return;
         }
@@ -92,16 +92,16 @@ impl Replicas {
     /// Sends the requests that are ready at the end of a pass.
     #[inline]
     pub fn finish(&mut self, turn: &mut Turn<'_>) {
-        let has_changes =
-            !turn.partitions.replication.dirty.is_empty() || !turn.partitions.replication.proposed.is_empty();
+        let has_changes = !turn.partitions.table.replication.dirty.is_empty()
+            || !turn.partitions.table.replication.proposed.is_empty();
         if has_changes || self.is_dirty || self.deadline() <= turn.now.mono {
             self.send_requests(turn);
         }
     }
 
     fn send_requests(&mut self, turn: &mut Turn<'_>) {
-        while let Some(key) = turn.partitions.replication.dirty.pop() {
-            let leader = turn.partitions.leader_of(key);
+        while let Some(key) = turn.partitions.table.replication.dirty.pop() {
+            let leader = turn.partitions.table.leader_of(key);
             let before = match leader {
                 Some(leader) => self.leaders.insert(key, leader),
                 None => self.leaders.remove(&key),
@@ -118,12 +118,12 @@ impl Replicas {
                     .mark_dirty(key);
             }
         }
-        self.alterations.unsent.extend(turn.partitions.replication.proposed.drain(..));
+        self.alterations.unsent.extend(turn.partitions.table.replication.proposed.drain(..));
         self.sources.retain(|_, source| !source.is_over());
         self.deadline = None;
         self.log_sizes.collect(turn);
         let own = turn.node.image.brokers.get(&turn.node.identity.id);
-        if own.is_none_or(|own| own.epoch != turn.node.broker_epoch) || turn.partitions.are_closing() {
+        if own.is_none_or(|own| own.epoch != turn.node.broker_epoch) || turn.partitions.table.are_closing() {
             self.is_dirty = !self.sources.is_empty() || !self.alterations.unsent.is_empty();
             return;
         }

@@ -13,7 +13,7 @@ use protocol::{Map, Offset};
 use super::by_topic;
 use crate::messages::ids::PartitionKey;
 use crate::node::Node;
-use crate::partitions::replication::following::Position;
+use crate::partitions::partition::following::Position;
 
 #[derive(Default)]
 pub(super) struct Session {

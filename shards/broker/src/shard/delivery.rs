@@ -18,7 +18,8 @@ use crate::messages::ids::{ConnId, CoreId, Issuer, PartitionKey, RequestRef, Req
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{NewRecords, ShardResponse};
 use crate::node::reconfigure::reconfigure_io;
-use crate::partitions::reads::Fired;
+use crate::partitions::cx::Cx;
+use crate::partitions::partition::reads::Fired;
 use crate::turn::Turn;
 
 /// The outbox is shrunk when its capacity exceeds this many messages.
@@ -47,10 +48,10 @@ impl Shard {
 
     #[inline]
     fn has_deliveries(&self) -> bool {
-        !self.partitions.responses.is_empty()
-            || !self.partitions.fired.is_empty()
+        !self.partitions.table.responses.is_empty()
+            || !self.partitions.table.fired.is_empty()
             || self.requests.has_orphaned_fetches()
-            || !self.partitions.in_doubt.is_empty()
+            || !self.partitions.table.in_doubt.is_empty()
             || !self.node.outbox.is_empty()
     }
 
@@ -59,7 +60,7 @@ impl Shard {
         while self.has_deliveries() {
             self.post(now, effects);
             let mut responses = std::mem::take(&mut self.responses);
-            std::mem::swap(&mut responses, &mut self.partitions.responses);
+            std::mem::swap(&mut responses, &mut self.partitions.table.responses);
             for (requester, response) in responses.drain(..) {
                 if requester.core == self.node.core {
                     self.on_response(now, requester, response, effects);
@@ -72,7 +73,7 @@ impl Shard {
             }
             self.responses = responses;
             let mut fired = std::mem::take(&mut self.fired);
-            std::mem::swap(&mut fired, &mut self.partitions.fired);
+            std::mem::swap(&mut fired, &mut self.partitions.table.fired);
             for watch in fired.drain(..) {
                 match watch {
                     Fired::Request(requester) if requester.core == self.node.core => {
@@ -95,7 +96,7 @@ impl Shard {
             self.fired = fired;
             let (requests, mut turn) = self.requests(now, effects);
             requests.complete_orphaned_fetches(&mut turn);
-            let in_doubt = std::mem::take(&mut self.partitions.in_doubt);
+            let in_doubt = std::mem::take(&mut self.partitions.table.in_doubt);
             if !in_doubt.is_empty() {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.resolve(&mut turn, in_doubt);
@@ -115,7 +116,7 @@ impl Shard {
 
     /// Sends the AddPartitionsToTxn requests that the partitions have gathered in this pass.
     pub(super) fn send_verifications(&mut self, now: Now, effects: &mut Effects) {
-        while let Some((token, transaction)) = self.partitions.verifications.next_request(&mut self.node) {
+        while let Some((token, transaction)) = self.partitions.verifications().next_request(&mut self.node) {
             let requester = Requester { kind: RequesterKind::Internal(token), row: 0, core: self.node.core };
             coordinators::verify_transaction(&mut self.node, requester, transaction);
         }
@@ -262,7 +263,7 @@ impl Shard {
                 if let Some(response) =
                     self.partitions.handle_request(now, &mut self.node, requester, key, request, effects)
                 {
-                    self.partitions.responses.push((requester, response));
+                    self.partitions.table.responses.push((requester, response));
                 }
             }
             Mesh::CoordinatorRequest { requester, key, request } => {
@@ -288,7 +289,7 @@ impl Shard {
                 self.partitions.on_acknowledgement(now, &mut self.node, key, &acknowledgement);
             }
             Mesh::WatchFired(requester) => self.fired(now, requester, effects),
-            Mesh::CancelWatch { requester, key } => self.partitions.unwatch(requester, key),
+            Mesh::CancelWatch { requester, key } => self.partitions.table.unwatch(requester, key),
             Mesh::SnapshotStale(key, records) => self.on_snapshot_stale(now, key, records, effects),
             Mesh::FetchSession(transfer) => {
                 let (requests, mut turn) = self.requests(now, effects);
@@ -302,7 +303,7 @@ impl Shard {
             Mesh::MetadataPublished(published) => {
                 let before = Arc::clone(&self.node.layers);
                 let image = Arc::clone(&self.node.image);
-                self.partitions.publish(now, &mut self.node, &published, effects);
+                self.partitions.publish(&mut Cx { now, node: &mut self.node, effects }, &published);
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.publish(&mut turn, &published);
                 let (shares, mut turn) = self.shares(now, effects);
@@ -321,9 +322,15 @@ impl Shard {
                 }
             }
             Mesh::CheckpointResponse { token, is_durable } => {
-                self.partitions.on_checkpointed(now, &mut self.node, token, is_durable, effects);
+                self.partitions.on_checkpointed(
+                    &mut Cx { now, node: &mut self.node, effects },
+                    token,
+                    is_durable,
+                );
             }
-            Mesh::NameFreed(key) => self.partitions.on_name_freed(now, &mut self.node, key, effects),
+            Mesh::NameFreed(key) => {
+                self.partitions.on_name_freed(&mut Cx { now, node: &mut self.node, effects }, key)
+            }
             Mesh::PreferLogDirs(wanted) => self.partitions.prefer(&wanted),
             Mesh::CheckpointRequest(entries) => self.dirs.merge(now.mono, &mut self.node, *entries, effects),
             Mesh::BrokerRegistered(epoch) => self.node.broker_epoch = epoch,
@@ -335,13 +342,13 @@ impl Shard {
             Mesh::BatchesRejected(rejected) => {
                 rejected
                     .into_iter()
-                    .for_each(|(key, batches)| self.partitions.on_rejected(now.mono, key, batches));
+                    .for_each(|(key, batches)| self.partitions.table.on_rejected(now.mono, key, batches));
             }
             Mesh::CloseConnections => {
                 self.requests.connections().close_all(effects);
                 self.node.send(from, Mesh::ConnectionsClosed);
             }
-            Mesh::CloseLogs => self.partitions.close_all(now, &mut self.node, effects),
+            Mesh::CloseLogs => self.partitions.close_all(&mut Cx { now, node: &mut self.node, effects }),
             Mesh::CloseDirs(epoch) => self.dirs.close(&mut self.node, epoch, effects),
             Mesh::LogsClosed => self.dirs.on_logs_closed(&mut self.node, effects),
             // These go to the broker lifecycle.
@@ -350,15 +357,19 @@ impl Shard {
             Mesh::QuotaMeters(meters) => self.node.quotas.adopt(now.mono, &meters),
             Mesh::SetLogLevel { logger, level } => self.node.loggers.set(logger, level),
             Mesh::Stop => effects.push(Effect::Stopped),
-            Mesh::BatchLocated { key, outcome } => self.partitions.learn(key, &outcome),
-            Mesh::RangeChecked { key, segment, range } => self.partitions.mark_checked(key, segment, range),
-            Mesh::RangeCorrupt { key, segment } => self.partitions.mark_unchecked(key, segment),
-            Mesh::Cleaner(permit) => {
-                self.partitions.on_cleaner_permit(now, &mut self.node, from, permit, effects)
+            Mesh::BatchLocated { key, outcome } => self.partitions.table.learn(key, &outcome),
+            Mesh::RangeChecked { key, segment, range } => {
+                self.partitions.table.mark_checked(key, segment, range)
             }
+            Mesh::RangeCorrupt { key, segment } => self.partitions.table.mark_unchecked(key, segment),
+            Mesh::Cleaner(permit) => self.partitions.on_cleaner_permit(
+                &mut Cx { now, node: &mut self.node, effects },
+                from,
+                permit,
+            ),
             Mesh::DirFailed(dir) => {
                 self.node.dirs.fail(dir);
-                self.partitions.on_dir_failed(dir);
+                self.partitions.on_dir_failed(&mut Cx { now, node: &mut self.node, effects }, dir);
                 self.dirs.on_dir_failed(&mut self.node, dir);
             }
         }

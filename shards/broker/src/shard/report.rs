@@ -35,7 +35,7 @@ impl Report {
                     share_coordinators: coordinators.count_share_coordinators(),
                     share: shares.report(node),
                     moves: node.metrics.moves,
-                    throttled_bytes: partitions.replication.throttles.total_bytes,
+                    throttled_bytes: partitions.table.replication.throttles.total_bytes,
                     transaction_timeout_ms_max: node.identity.config.fixed.transaction_max_timeout_ms as u64,
                     ..requests.report()
                 });
@@ -43,7 +43,7 @@ impl Report {
                 Self::Core(report)
             }
             ReportRequest::Topics(from) => Self::topics(node, *from),
-            ReportRequest::Partitions(keys) => Self::Partitions(partitions.report(keys)),
+            ReportRequest::Partitions(keys) => Self::Partitions(partitions.table.report(keys)),
             ReportRequest::Groups(from) => coordinators.count_groups(from),
             ReportRequest::Clients(behind) => requests.clients(*behind),
             ReportRequest::GroupEvents(group) => Self::GroupEvents(node.group_events.of(group)),

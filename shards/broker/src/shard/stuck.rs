@@ -42,9 +42,9 @@ impl Shard {
         if is_stuck {
             return self.release_from_stuck_shards(now, effects);
         }
-        self.partitions.replication.slow.excuse_followers(now.mono, &self.node.identity);
+        self.partitions.excuse_followers(now.mono);
         if shard != self.node.core {
-            self.node.send(shard, Mesh::BatchesRejected(self.partitions.take_rejected(shard)));
+            self.node.send(shard, Mesh::BatchesRejected(self.partitions.table.take_rejected(shard)));
         }
         for request in self.postponed.requests.extract_if(.., |request| request.to == shard) {
             self.node.send(shard, request.message);
@@ -55,7 +55,7 @@ impl Shard {
     #[cold]
     pub(super) fn release_from_stuck_shards(&mut self, now: Now, effects: &mut Effects) {
         self.reject_postponed(now, effects, |shard, request| shard.node.is_abandoned(request.key));
-        self.partitions.responses.extend(self.coordinator_requests.fail_abandoned(&self.node));
+        self.partitions.table.responses.extend(self.coordinator_requests.fail_abandoned(&self.node));
         let (requests, mut turn) = self.requests(now, effects);
         requests.release_from_stuck_shards(&mut turn);
         let (coordinators, mut turn) = self.coordinators(now, effects);
@@ -117,7 +117,7 @@ impl Shard {
         const ERROR: ErrorCode = ErrorCode::NotLeaderOrFollower;
         let (requester, response) = match &message {
             Mesh::PartitionRequest { requester, key, request } => {
-                (*requester, self.partitions.reject_for_owner(now.mono, *key, request))
+                (*requester, self.partitions.table.reject_for_owner(now.mono, *key, request))
             }
             Mesh::CoordinatorRequest { requester, request, .. } => {
                 let (_, mut turn) = self.coordinators(now, effects);
@@ -150,6 +150,6 @@ impl Shard {
             }
             _ => return effects.push(Effect::Mesh { to, message }),
         };
-        self.partitions.responses.push((requester, response));
+        self.partitions.table.responses.push((requester, response));
     }
 }

@@ -126,7 +126,8 @@ impl SharePartition {
 
     /// Has the partition locate the records from the first letter on.
     fn plan_dead_letters(&mut self, turn: &mut Turn<'_>, first: Offset) {
-        match turn.partitions.leader(turn.node, self.origin.key).map(|(it, _)| it.log.log_start()).ok() {
+        match turn.partitions.table.leader(turn.node, self.origin.key).map(|(it, _)| it.log.log_start()).ok()
+        {
             Some(log_start) => {
                 let params = self.origin.params(first.max(log_start));
                 if let Some(result) = self.origin.plan(turn, Purpose::DeadLetters, params) {
@@ -159,7 +160,7 @@ impl SharePartition {
             if result.error == ErrorCode::None && first >= result.hw {
                 return Some("the records are above the high watermark");
             }
-            let leader = turn.partitions.leader(turn.node, self.origin.key);
+            let leader = turn.partitions.table.leader(turn.node, self.origin.key);
             let is_remote = leader.is_ok_and(|(it, _)| it.is_served_remotely(first.max(it.log.log_start())));
             let is_missing = result.plan.is_none() && result.remote_records().is_none();
             (is_remote && is_missing && (result.error == ErrorCode::None || result.error.retriable()))
@@ -193,7 +194,8 @@ impl SharePartition {
             return;
         };
         let may_report = attempt.corruption == Corruption::Unreported;
-        let log_start = turn.partitions.leader(turn.node, self.origin.key).map(|(it, _)| it.log.log_start());
+        let log_start =
+            turn.partitions.table.leader(turn.node, self.origin.key).map(|(it, _)| it.log.log_start());
         let from = letters.first().map_or(Offset::ZERO, |it| it.offset).max(log_start.unwrap_or_default());
         let token = self.origin.token;
         let key = self.origin.key;
@@ -212,7 +214,7 @@ impl SharePartition {
         let remote = source.as_ref().and_then(FetchResult::remote_records).cloned();
         let source = source.and_then(|result| result.plan);
         let queue = if source.is_some() { JobQueue::File } else { JobQueue::Compute };
-        let dir = turn.partitions.dir_of_log(key).filter(|_| source.is_some());
+        let dir = turn.partitions.table.dir_of_log(key).filter(|_| source.is_some());
         turn.effects.dir_job(queue, dir, move |disk| {
             let valid = source.as_ref().and_then(|range| valid_batches(disk, range, from).ok());
             let result = match (source, valid) {

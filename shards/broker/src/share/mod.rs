@@ -318,7 +318,7 @@ impl Shares {
         group: &str,
         key: PartitionKey,
     ) -> Result<Option<Token>, ErrorCode> {
-        let (_, epoch) = turn.partitions.leader(turn.node, key)?;
+        let (_, epoch) = turn.partitions.table.leader(turn.node, key)?;
         let Some(&token) = self.groups.get(group).and_then(|tokens| tokens.get(&key)) else {
             return Ok(None);
         };
@@ -346,7 +346,7 @@ impl Shares {
             turn.node.metrics.share.rejected += 1;
             return Err(ErrorCode::NotLeaderOrFollower);
         }
-        let (_, epoch) = turn.partitions.leader(turn.node, key)?;
+        let (_, epoch) = turn.partitions.table.leader(turn.node, key)?;
         Ok(self.create(turn, group, key, epoch))
     }
 
@@ -415,7 +415,7 @@ impl Shares {
 }
 
 fn respond(turn: &mut Turn<'_>, requester: Requester, response: ShareResponse) {
-    turn.partitions.responses.push((requester, ShardResponse::Share(Box::new(response))));
+    turn.partitions.table.responses.push((requester, ShardResponse::Share(Box::new(response))));
 }
 
 /// Notifies all shards that a session has closed, since it may still hold acquisition locks on partitions

@@ -28,7 +28,7 @@ use crate::messages::partition::{OffsetQuery, PartitionRequest, ReadEnd, ShardRe
 use crate::messages::share::{Acknowledgement, Demand, FetchId, Records, ShareResponse};
 use crate::messages::share_session::Holder;
 use crate::messages::timer::Timer;
-use crate::partitions::search::special;
+use crate::partitions::partition::search::special;
 use crate::turn::Turn;
 
 /// The pause after a load or a write has failed.
@@ -140,7 +140,7 @@ impl SharePartition {
         if !is_admitted {
             return Ok(Attempt::TooFew);
         }
-        let log_start = turn.partitions.leader(turn.node, self.origin.key)?.0.log.log_start();
+        let log_start = turn.partitions.table.leader(turn.node, self.origin.key)?.0.log.log_start();
         self.window.truncate(log_start, &limits);
         // The loop terminates: an iteration that acquires nothing either archives offsets or is the last.
         let mut previous = None;
@@ -161,7 +161,7 @@ impl SharePartition {
                     }
                     Located::Lost(end) => {
                         // A share consumer cannot seek.
-                        let end = end.min(turn.partitions.leader(turn.node, self.origin.key)?.0.hw());
+                        let end = end.min(turn.partitions.table.leader(turn.node, self.origin.key)?.0.hw());
                         turn.node.metrics.share.corrupt_skipped += self.window.skip(offset, end);
                         let fields = [("from", offset.to_string()), ("end", end.to_string())];
                         self.log(
@@ -175,7 +175,7 @@ impl SharePartition {
                     Located::TooFew => return Ok(Attempt::TooFew),
                     Located::Recent(_) | Located::Scanned if is_probe => return Ok(Attempt::Ready),
                     Located::Recent(range) => {
-                        let (partition, _) = turn.partitions.leader(turn.node, self.origin.key)?;
+                        let (partition, _) = turn.partitions.table.leader(turn.node, self.origin.key)?;
                         let batches = source::recent_batches(&partition.log, &range);
                         let acquired = self.window.acquire(now, offset, batches, demand, &limits);
                         let Some(acquired) = acquired else { continue };
@@ -207,7 +207,7 @@ impl SharePartition {
         }
         let limits = self.settings.limits;
         let committed = self.settings.reads_committed;
-        let (partition, epoch) = turn.partitions.leader(turn.node, self.origin.key).ok()?;
+        let (partition, epoch) = turn.partitions.table.leader(turn.node, self.origin.key).ok()?;
         self.window.truncate(partition.log.log_start(), &limits);
         let end = partition.end_for(if committed { ReadEnd::LastStable } else { ReadEnd::HighWatermark });
         let offset =

@@ -152,7 +152,7 @@ impl Source {
         bytes_min: u32,
         committed: bool,
     ) -> Result<Located, ErrorCode> {
-        let (partition, _) = turn.partitions.leader(turn.node, origin.key)?;
+        let (partition, _) = turn.partitions.table.leader(turn.node, origin.key)?;
         if self.scan.as_ref().is_some_and(|scan| scan.covers(turn.now.mono, &partition.log, offset)) {
             return Ok(Located::Scanned);
         }
@@ -189,7 +189,7 @@ impl Source {
         if range.len < bytes_min && !range.on_older_segment {
             return Ok(Located::TooFew);
         }
-        let (partition, _) = turn.partitions.leader(turn.node, origin.key)?;
+        let (partition, _) = turn.partitions.table.leader(turn.node, origin.key)?;
         // A scan opens the file. Retention may delete it while the response waits for a state write, and
         // acquired records that cannot be sent lose a delivery attempt.
         if is_open_and_resident(&range)
@@ -235,7 +235,7 @@ impl Source {
         match (from, self.range_of(result)?) {
             (Some(from), Some(range)) => self.start_scan(turn, origin, range, from),
             (Some(from), None)
-                if turn.partitions.leader(turn.node, origin.key)?.0.is_served_remotely(from) =>
+                if turn.partitions.table.leader(turn.node, origin.key)?.0.is_served_remotely(from) =>
             {
                 self.retry_at = Some(now.after_ms(REMOTE_BACKOFF_MS));
             }
@@ -265,7 +265,7 @@ impl Source {
         self.scan = None;
         self.is_outdated = self.is_reading();
         if std::mem::take(&mut self.is_watching) || self.is_reading() {
-            turn.partitions.unwatch(Purpose::Plan.requester(turn.node, origin.token), origin.key);
+            turn.partitions.table.unwatch(Purpose::Plan.requester(turn.node, origin.token), origin.key);
         }
     }
 
@@ -285,7 +285,7 @@ impl Source {
         range.len = range.len.min(self.scan_bytes.max(range.first_len));
         let queue = if is_open_and_resident(&range) { JobQueue::Compute } else { JobQueue::File };
         // Even a resident range may have been evicted, and must not keep a thread of other devices waiting.
-        let dir = turn.partitions.dir_of_log(origin.key);
+        let dir = turn.partitions.table.dir_of_log(origin.key);
         turn.effects.dir_job(queue, dir, move |disk| {
             let batches = io_result(scan(disk, &range, from));
             JobResult::Share(origin.token, Box::new(ShareJobResult::Scanned(range, from, batches)))
@@ -302,7 +302,7 @@ impl Source {
     ) -> Result<(), ErrorCode> {
         self.reading = None;
         self.is_outdated = false;
-        let (partition, _) = turn.partitions.leader(turn.node, origin.key)?;
+        let (partition, _) = turn.partitions.table.leader(turn.node, origin.key)?;
         if !partition.log.has_file(range.segment) {
             return Ok(());
         }

@@ -33,7 +33,7 @@ use crate::messages::partition::{
 use crate::messages::peer::{Peer, PeerError};
 use crate::messages::tiered::{MetadataChunk, TieredJobResult};
 use crate::node::Node;
-use crate::partitions::search::special;
+use crate::partitions::partition::search::special;
 use crate::peers;
 use crate::turn::Turn;
 
@@ -61,13 +61,14 @@ pub struct Consumer {
 
 impl Consumer {
     pub fn add(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
-        turn.partitions.remote_logs.insert(key, Default::default());
+        turn.partitions.table.remote_logs.insert(key, Default::default());
         self.cursors.entry(topic::partition_of(turn.node, key)).or_default().add(key);
         self.is_dirty = true;
     }
 
     pub fn remove(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
-        if let Some(index) = turn.partitions.remote_logs.remove(&key).filter(|index| !index.is_empty()) {
+        if let Some(index) = turn.partitions.table.remote_logs.remove(&key).filter(|index| !index.is_empty())
+        {
             // Freeing a million segments would stall the shard.
             turn.effects.job(JobQueue::Compute, move |_| {
                 drop(index);
@@ -247,7 +248,7 @@ impl Consumer {
             let from = cursor.fetch_offset();
             let next = chunk.next;
             let corrupt_at = chunk.corrupt_at;
-            cursor.apply(chunk, &mut turn.partitions.remote_logs);
+            cursor.apply(chunk, &mut turn.partitions.table.remote_logs);
             if let Some(((segment, position), led)) = corrupt_at.zip(topic::leader_of(turn.node, partition)) {
                 // The partition records a hole, and repairs it from a replica. The next read waits for that,
                 // since a lowered base offset can pass in the first batch of a read.
@@ -279,7 +280,7 @@ impl Consumer {
     ) {
         match (result, self.cursors.get_mut(&partition)) {
             (Ok(offset), Some(cursor)) if offset >= Offset::ZERO => {
-                cursor.on_offset(offset, &mut turn.partitions.remote_logs);
+                cursor.on_offset(offset, &mut turn.partitions.table.remote_logs);
                 cursor.activity = Activity::Idle;
                 self.is_dirty = true;
             }

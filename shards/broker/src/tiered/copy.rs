@@ -27,8 +27,8 @@ use crate::messages::log::Level;
 use crate::messages::partition::{FetchParams, PartitionRequest};
 use crate::node::Node;
 use crate::node::disk_budget::Background;
+use crate::partitions::data_path::remote_index::NotReady;
 use crate::partitions::partition::{Partition, Role};
-use crate::partitions::remote::NotReady;
 use crate::report::Backlog;
 
 /// The most failed copies that are tracked. The leader deletes further ones like the unfinished copies of a
@@ -105,7 +105,8 @@ impl Copier {
             }
             (_, Outcome::Checked(Err(failure)) | Outcome::Prepared(Err(failure))) => {
                 if failure == IoFailure::NotFound {
-                    cx.turn.partitions.maybe_check_files(cx.turn.node, cx.key, None, cx.turn.effects);
+                    let (partitions, partitions_cx) = &mut cx.turn.partitions_cx();
+                    partitions.maybe_check_files(partitions_cx, cx.key);
                 }
                 Step::Failed(format!("cannot read the segment's files: {failure}"))
             }
@@ -146,7 +147,7 @@ impl Copier {
     fn plan(&mut self, cx: &mut Context<'_, '_>) -> Step {
         self.lag = Backlog::default();
         let turn = &mut *cx.turn;
-        let (partition, remote) = match turn.partitions.tiered(turn.node, cx.key, turn.effects) {
+        let (partition, remote) = match turn.partitions.tiered(turn.now, turn.node, cx.key, turn.effects) {
             Ok(tiered) => tiered,
             Err(NotReady::RestoringEpochs) => return Step::NotBefore(turn.now.mono.after_ms(1)),
             Err(NotReady::NotLoaded) => return Step::Idle,
@@ -197,7 +198,7 @@ impl Copier {
         match result {
             CheckResult::Paused(check) => {
                 let now = cx.turn.now.mono;
-                let dir = cx.turn.partitions.dir_of_log(cx.key);
+                let dir = cx.turn.partitions.table.dir_of_log(cx.key);
                 let allowed_at =
                     cx.turn.node.charge_background(now, dir, Background::Tiering, CHECK_BYTES_MAX.into());
                 if allowed_at > now {
@@ -245,7 +246,7 @@ impl Copier {
         if !is_listed || copy.log.is_gone() || !self.is_still_copying(cx) {
             return abandon(cx, copy.segment);
         }
-        if let Some(log) = cx.turn.partitions.reported_log(cx.key) {
+        if let Some(log) = cx.turn.partitions.table.reported_log(cx.key) {
             self.lag = lag_from(log, copy.segment.base);
         }
         cx.counts().remote_copies += 1;
@@ -316,13 +317,13 @@ impl Copier {
     }
 
     fn is_still_copying(&self, cx: &mut Context<'_, '_>) -> bool {
-        let leader = cx.turn.partitions.leader(cx.turn.node, cx.key);
+        let leader = cx.turn.partitions.table.leader(cx.turn.node, cx.key);
         leader.is_ok_and(|(partition, _)| copying_epoch(partition) == Some(self.epoch))
     }
 }
 
 fn is_in_place(cx: &mut Context<'_, '_>, file: SegmentId) -> bool {
-    cx.turn.partitions.reported_log(cx.key).is_some_and(|log| log.is_in_place(file))
+    cx.turn.partitions.table.reported_log(cx.key).is_some_and(|log| log.is_in_place(file))
 }
 
 /// The closed segments that end after `from`.
@@ -355,7 +356,7 @@ pub fn first_uncopied(log: &Log, remote: &RemoteLog) -> Offset {
 /// planned. They are copied first.
 fn leaves_no_gap(cx: &mut Context<'_, '_>, base: Offset) -> bool {
     let turn = &mut *cx.turn;
-    turn.partitions.tiered(turn.node, cx.key, turn.effects).is_ok_and(|(partition, remote)| {
+    turn.partitions.tiered(turn.now, turn.node, cx.key, turn.effects).is_ok_and(|(partition, remote)| {
         let first = first_uncopied(&partition.log, remote).max(partition.log.local_start());
         base <= partition.log.pass_lost(first)
     })

@@ -70,7 +70,7 @@ impl Expirer {
             };
         }
         let is_disabled = cx.turn.node.topic(cx.key.topic).is_some_and(|it| !it.config.remote_storage_enable);
-        let Ok((partition, _)) = cx.turn.partitions.leader(cx.turn.node, cx.key) else {
+        let Ok((partition, _)) = cx.turn.partitions.table.leader(cx.turn.node, cx.key) else {
             self.durable_start = Offset::ZERO;
             return self.delete(cx, Vec::new());
         };
@@ -117,7 +117,8 @@ impl Expirer {
     fn apply_retention(&mut self, cx: &mut Context<'_, '_>, walk: Option<SizeWalk>) -> Step {
         let turn = &mut *cx.turn;
         let held = turn.node.identity.shared.retention_hold.apply(turn.now).wall;
-        let Ok((partition, remote)) = turn.partitions.tiered(turn.node, cx.key, turn.effects) else {
+        let Ok((partition, remote)) = turn.partitions.tiered(turn.now, turn.node, cx.key, turn.effects)
+        else {
             return Step::Idle;
         };
         let log = &partition.log;
@@ -185,7 +186,7 @@ impl Expirer {
     /// Starts to delete `batch` and the abandoned copies.
     fn delete(&mut self, cx: &mut Context<'_, '_>, mut batch: Vec<StoredSegment>) -> Step {
         // A leader may have found the objects complete, and finished the copy.
-        let index = &cx.turn.partitions.remote_logs[&cx.key];
+        let index = &cx.turn.partitions.table.remote_logs[&cx.key];
         cx.abandoned.retain(|segment| !index.get(segment.id).is_some_and(RemoteSegment::is_finished));
         self.abandoned_count = cx.abandoned.len().min(BATCH_COUNT_MAX);
         for segment in &cx.abandoned[..self.abandoned_count] {

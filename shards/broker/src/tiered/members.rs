@@ -101,7 +101,7 @@ impl Tiered {
     /// Whether the partition can be dropped. Called only while its expirer is not running.
     pub(super) fn is_over(&mut self, turn: &Turn<'_>, key: PartitionKey) -> bool {
         let Some(member) = self.members.get_mut(&key) else { return true };
-        let has_nothing = !turn.partitions.may_have_remote_segments(turn.node, key);
+        let has_nothing = !turn.partitions.table.may_have_remote_segments(turn.node, key);
         if member.state == PartitionState::Replica && has_nothing && !is_tiered(turn.node, key) {
             member.state = PartitionState::Departed;
         }
@@ -137,7 +137,7 @@ impl Tiered {
                 result.as_deref().ok().and_then(|it| peers::read::<CreateTopicsRequest<'_>>(it).ok());
             if response.as_ref().is_some_and(undelete::is_window_closed) {
                 member.state = PartitionState::Deleted { from: now.after_ms(rank as i64 * TAKEOVER_MS) };
-                turn.partitions.restorable.remove(&key);
+                turn.partitions.table.restorable.remove(&key);
             } else {
                 let waited_ms = now.since(query_from).as_millis() as i64;
                 backoff_ms = (waited_ms / 4).clamp(QUERY_BACKOFF_MS_MIN, QUERY_BACKOFF_MS_MAX);
@@ -202,13 +202,13 @@ impl Tiered {
             self.consumer.add(turn, key);
             // This broker has not seen the topic's earlier configs, so tiering may have just been disabled.
             if turn.node.topic(key.topic).is_some_and(|it| it.config.remote_log_delete_on_disable) {
-                turn.partitions.remote_logs.entry(key).or_default().on_tiering_switched();
+                turn.partitions.table.remote_logs.entry(key).or_default().on_tiering_switched();
             }
         }
         if let PartitionState::Restorable { .. } = state {
-            turn.partitions.restorable.insert(key);
+            turn.partitions.table.restorable.insert(key);
         } else {
-            turn.partitions.restorable.remove(&key);
+            turn.partitions.table.restorable.remove(&key);
         }
         let member = self.members.entry(key).or_default();
         member.topic = Arc::clone(topic);

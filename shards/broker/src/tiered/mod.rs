@@ -186,11 +186,12 @@ impl Tiered {
         for row in rows.iter_mut().filter(|row| row.is_led) {
             let Some(topic) = node.topic_named(&row.topic) else { continue };
             let key = PartitionKey { topic: topic.id, partition: PartitionIndex(row.partition) };
-            let (Some(member), Some(index)) = (self.members.get(&key), partitions.remote_logs.get(&key))
+            let (Some(member), Some(index)) =
+                (self.members.get(&key), partitions.table.remote_logs.get(&key))
             else {
                 continue;
             };
-            let Some(log) = partitions.reported_log(key) else { continue };
+            let Some(log) = partitions.table.reported_log(key) else { continue };
             let (segments, size_bytes) = index.finished_size();
             let copied = index.highest_copied(log.epochs());
             let uncopied = log.segments().filter(|(base, ..)| Some(*base) > copied);
@@ -208,12 +209,17 @@ impl Tiered {
 
     /// Panics if an invariant does not hold between two turns.
     pub fn check(&self, partitions: &Partitions) {
-        assert_eq!(partitions.remote_logs.len(), self.members.len(), "an index has no member");
+        assert_eq!(partitions.table.remote_logs.len(), self.members.len(), "an index has no member");
         assert_eq!(self.consumer.keys().count(), self.members.len(), "a member is not read exactly once");
-        assert!(self.consumer.keys().chain(&partitions.restorable).all(|key| self.members.contains_key(key)));
+        assert!(
+            self.consumer
+                .keys()
+                .chain(&partitions.table.restorable)
+                .all(|key| self.members.contains_key(key))
+        );
         for (key, member) in &self.members {
             let is_restorable = matches!(member.state, PartitionState::Restorable { .. });
-            assert_eq!(partitions.restorable.contains(key), is_restorable);
+            assert_eq!(partitions.table.restorable.contains(key), is_restorable);
             assert!(member.abandoned.len() <= copy::ABANDONED_COUNT_MAX);
             for (kind, run) in Kind::ALL.into_iter().zip(&member.runs) {
                 let requests = self.operations.values().map(|(key, kind, _)| (key, *kind));
@@ -226,7 +232,7 @@ impl Tiered {
                     assert_eq!(in_flight_count, run.pending_count.max(1), "a running task awaits nothing");
                     let is_query = run.is_query;
                     assert!(
-                        is_query || partitions.remote_logs[key].is_loaded(),
+                        is_query || partitions.table.remote_logs[key].is_loaded(),
                         "a task runs before the load"
                     );
                 }
@@ -238,7 +244,7 @@ impl Tiered {
 
     /// Runs the tasks that are due, and sets the timer for the next one.
     fn advance(&mut self, turn: &mut Turn<'_>) {
-        if turn.partitions.are_closing() {
+        if turn.partitions.table.are_closing() {
             return;
         }
         let now = turn.now.mono;
@@ -286,7 +292,7 @@ impl Tiered {
             {
                 self.queues[Kind::Copy as usize].remove(&(due, key));
             }
-            turn.partitions.restorable.remove(&key);
+            turn.partitions.table.restorable.remove(&key);
             return self.consumer.remove(turn, key);
         }
         let now = turn.now.mono;
@@ -300,7 +306,8 @@ impl Tiered {
             self.operations.insert(token, (key, kind, 0));
             return;
         }
-        if let Some(index) = turn.partitions.remote_logs.get_mut(&key).filter(|index| index.is_loaded()) {
+        if let Some(index) = turn.partitions.table.remote_logs.get_mut(&key).filter(|index| index.is_loaded())
+        {
             if now >= member.loaded_at.get_or_insert(now).after_ms(SETTLE_MS) {
                 index.on_load_settled();
             }
@@ -374,7 +381,7 @@ impl Tiered {
         let token = match step {
             Step::Check(check) => {
                 let token = turn.node.token(Issuer::Tiered);
-                turn.effects.dir_job(JobQueue::Long, turn.partitions.dir_of_log(key), move |disk| {
+                turn.effects.dir_job(JobQueue::Long, turn.partitions.table.dir_of_log(key), move |disk| {
                     let checked = io_result(check.run(disk, CHECK_BYTES_MAX));
                     JobResult::Tiered(token, Box::new(TieredJobResult::Checked(checked)))
                 });
@@ -382,7 +389,7 @@ impl Tiered {
             }
             Step::Prepare(closed, segment) => {
                 let token = turn.node.token(Issuer::Tiered);
-                turn.effects.dir_job(JobQueue::Long, turn.partitions.dir_of_log(key), move |disk| {
+                turn.effects.dir_job(JobQueue::Long, turn.partitions.table.dir_of_log(key), move |disk| {
                     let prepared = io_result(storage::jobs::copy::prepare(disk, closed, segment));
                     JobResult::Tiered(token, Box::new(TieredJobResult::Prepared(prepared)))
                 });

@@ -23,7 +23,7 @@ impl Recovery {
     /// covered by any finished copy.
     pub fn plan(cx: &mut Context<'_, '_>) -> Option<Self> {
         let turn = &mut *cx.turn;
-        let (partition, remote) = turn.partitions.tiered(turn.node, cx.key, turn.effects).ok()?;
+        let (partition, remote) = turn.partitions.tiered(turn.now, turn.node, cx.key, turn.effects).ok()?;
         let Role::Leader(_) = partition.role else { return None };
         partition.incomplete_copies.retain(|id| remote.get(*id).is_some());
         let log = &partition.log;
@@ -50,7 +50,8 @@ impl Recovery {
         match (result, self.requests.pop()) {
             (Some(Err(StoreError::NotFound | StoreError::Corrupt | StoreError::CorruptBatch)), _) => {
                 let turn = &mut *cx.turn;
-                let Ok((partition, _)) = turn.partitions.tiered(turn.node, cx.key, turn.effects) else {
+                let Ok((partition, _)) = turn.partitions.tiered(turn.now, turn.node, cx.key, turn.effects)
+                else {
                     return Step::Idle;
                 };
                 partition.incomplete_copies.push(id);

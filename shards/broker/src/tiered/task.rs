@@ -59,7 +59,7 @@ pub struct Context<'a, 't> {
 
 impl Context<'_, '_> {
     pub fn index(&self) -> &RemoteLog {
-        &self.turn.partitions.remote_logs[&self.key]
+        &self.turn.partitions.table.remote_logs[&self.key]
     }
 
     pub fn counts(&mut self) -> &mut TopicCounts {

@@ -196,7 +196,7 @@ fn partitions_are_spread_evenly_over_63_shards_before_and_after_a_restart() {
     }
     let open = |rig: &Rig| {
         let shards = (0..63).map(|core| rig.running().shard(core).expect("a shard"));
-        let counts: Vec<_> = shards.map(|shard| shard.partitions().open().count()).collect();
+        let counts: Vec<_> = shards.map(|shard| shard.partitions().table.open().count()).collect();
         (counts.iter().sum::<usize>(), counts.into_iter().max())
     };
     rig.pass(100);

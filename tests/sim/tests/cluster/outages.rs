@@ -66,8 +66,9 @@ impl Simulation {
     pub fn led_count(&self, number: usize) -> usize {
         self.on(|cluster| {
             let node = cluster.hosts[number].node.as_ref().expect("it runs");
-            let open =
-                (0..node.shards()).filter_map(|core| node.shard(core)).flat_map(|it| it.partitions().open());
+            let open = (0..node.shards())
+                .filter_map(|core| node.shard(core))
+                .flat_map(|it| it.partitions().table.open());
             open.filter(|partition| matches!(partition.role, Role::Leader(_))).count()
         })
     }

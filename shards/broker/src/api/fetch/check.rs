@@ -1,6 +1,7 @@
 //! The invariants by which no pending fetch misses a wake-up. The simulator checks them after every turn.
 //!
-//! `partitions/shard_watches.rs` checks the first link: every change of a partition marks its snapshot stale.
+//! `partitions/partition/shard_watches.rs` checks the first link: every change of a partition marks its
+//! snapshot stale.
 
 use protocol::PartitionIndex;
 
@@ -51,7 +52,7 @@ pub fn followers(node: &Node, sessions: &SessionCache, waiting: &Waiting, partit
                 && node.identity.shared.owners.assigned(key) == Some(node.core)
             {
                 let watcher = Requester::of_session(node.core, *id, slot.index);
-                assert!(partitions.is_watched_by(key, watcher), "{key:?} cannot wake session {id}");
+                assert!(partitions.table.is_watched_by(key, watcher), "{key:?} cannot wake session {id}");
             }
         }
     }

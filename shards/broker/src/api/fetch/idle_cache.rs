@@ -1,8 +1,9 @@
 //! A shard's snapshots of idle partitions, and the fetches and fetch sessions that wait for them to change.
 //!
-//! The shard holds one watch on the owner for all its consumers (`partitions/shard_watches.rs`). A consumer's
-//! fetch at the end of such a partition gets its result here, and starts and stops waiting without a message.
-//! One that names a last fetched epoch, or that may be redirected to its rack, always queries the owner.
+//! The shard holds one watch on the owner for all its consumers (`partitions/partition/shard_watches.rs`). A
+//! consumer's fetch at the end of such a partition gets its result here, and starts and stops waiting without
+//! a message. One that names a last fetched epoch, or that may be redirected to its rack, always queries the
+//! owner.
 //!
 //! Invariants:
 //! - a stale snapshot is never served, and is here only while its notification is in flight;

@@ -25,7 +25,7 @@ use crate::metrics::TopicSlot;
 use crate::node::Node;
 use crate::node::moves::REQUEST_VOTES;
 use crate::partitions::Partitions;
-use crate::partitions::reads::Fired;
+use crate::partitions::partition::reads::Fired;
 
 /// Starts a fetch in its session. Unless it skips the idle partitions, all are awake afterwards.
 pub(super) fn begin(cx: &mut Cx<'_>, fetch: &mut FetchWait, may_skip: bool) {
@@ -112,7 +112,7 @@ pub fn on_result(
 ) {
     let waiter = (fetch.watch_below > 0).then_some(waiter);
     if result.idle.as_ref().is_some_and(|snapshot| !cache.insert(snapshot, waiter)) {
-        partitions.fired.extend(waiter.map(Fired::Request));
+        partitions.table.fired.extend(waiter.map(Fired::Request));
     }
 }
 

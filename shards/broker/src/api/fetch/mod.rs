@@ -7,8 +7,8 @@
 //! older range whose CRCs were checked in this run, if the kernel confirms that it is cached. One `reader`
 //! has all other ranges. Their first piece is checked before the response is encoded, and the partition's
 //! records end before a corrupt batch. If the first batch is corrupt, the owning shard measures the hole and
-//! plans again; `partitions/repair/reads.rs` says what a hole gives. The rest is checked while the response
-//! is sent (`stream`). Records from remote storage arrive as bytes (`remote`).
+//! plans again; `partitions/partition/holes.rs` says what a hole gives. The rest is checked while the
+//! response is sent (`stream`). Records from remote storage arrive as bytes (`remote`).
 //!
 //! Versions: 5 log start offset; 7 sessions (KIP-227); 9 leader epoch; 11 rack; 12 flexible, divergence; 13
 //! topic ids; 15 replica state; 16 node endpoints; 17 directory ids; 18 high watermark. A follower's fetch
@@ -505,7 +505,7 @@ fn drop_watches(
         let Some(key) = entry.key.filter(|_| entry.watching) else { continue };
         let to = node.identity.owner(key);
         if to == node.core {
-            partitions.unwatch(requester, key);
+            partitions.table.unwatch(requester, key);
         } else {
             effects.push(Effect::Mesh { to, message: Mesh::CancelWatch { requester, key } });
         }

@@ -21,7 +21,7 @@ use crate::messages::ids::{ListenerId, Requester};
 use crate::messages::partition::{Alternative, FetchResult, FetchedBy, Readiness};
 use crate::node::Node;
 use crate::node::disk_budget::Background;
-use crate::partitions::replication::throttle::Side;
+use crate::partitions::table::throttle::Side;
 
 /// The record ranges of a response, each with its position among the header fields.
 struct Ranges<'a> {
@@ -40,7 +40,7 @@ pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
         }
         let throttled =
             fetch.entries.iter().filter(|entry| entry.result.as_ref().is_some_and(|it| it.is_throttled));
-        cx.partitions.replication.throttles.record(
+        cx.partitions.table.replication.throttles.record(
             cx.now.mono,
             Side::Leader,
             throttled.map(|entry| u64::from(entry.granted)).sum(),
@@ -127,7 +127,7 @@ fn charge_cold_reads(cx: &Cx<'_>, fetch: &FetchWait) -> i32 {
     let now = cx.now.mono;
     let charged = fetch.entries.iter().filter_map(|entry| {
         let plan = entry.result.as_ref()?.plan.as_ref().filter(|plan| !plan.resident)?;
-        let dir = cx.partitions.dir_of(plan.file.path().parent()?);
+        let dir = cx.partitions.table.dir_of(plan.file.path().parent()?);
         Some(cx.node.charge_background(now, dir, Background::CatchUp, u64::from(entry.granted)))
     });
     charged.max().map_or(0, |at| at.since(now).as_millis() as i32)

@@ -24,7 +24,7 @@ use crate::messages::io::IoResult;
 use crate::messages::partition::{FetchParams, FetchResult, FetchedBy, Readiness, SessionMember};
 use crate::messages::request_head::RequestHead;
 use crate::metrics::TopicSlot;
-use crate::partitions::reads::WATCH_SIZE;
+use crate::partitions::partition::reads::WATCH_SIZE;
 
 /// One partition of a fetch.
 pub struct FetchEntry {

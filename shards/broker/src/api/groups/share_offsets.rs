@@ -35,7 +35,7 @@ use crate::messages::ids::{Issuer, PartitionKey, Requester};
 use crate::messages::partition::{OffsetQuery, PartitionRequest, ShardResponse};
 use crate::messages::peer::{Peer, PeerError};
 use crate::messages::request_head::RequestHead;
-use crate::partitions::search::special;
+use crate::partitions::partition::search::special;
 use crate::peers;
 
 /// Partitions whose state or high watermark is requested at a time.

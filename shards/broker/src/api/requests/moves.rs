@@ -22,7 +22,7 @@ impl Requests {
             // No shard stops before all have closed their logs, so the new shard is still there to send the
             // last responses.
             let is_cancelled = deadline <= turn.now.mono
-                || turn.partitions.are_closing()
+                || turn.partitions.table.are_closing()
                 || turn.node.identity.shared.loads.is_stalled(to, turn.now.mono);
             let departure = if is_cancelled {
                 Departure::Impossible

@@ -66,7 +66,7 @@ impl Coordinators {
     /// Puts all open transactions in doubt: a newly created `__transaction_state` knows none of them.
     pub(in crate::coordinators) fn doubt_all(&mut self, turn: &mut Turn<'_>) {
         self.in_doubt.rounds.clear();
-        turn.partitions.mark_all_in_doubt();
+        turn.partitions.table.mark_all_in_doubt();
     }
 
     /// Starts a round for new leader partitions that have in-doubt transactions.
@@ -74,7 +74,7 @@ impl Coordinators {
         let mut doubts = Vec::new();
         let mut open = Vec::new();
         for key in partitions {
-            for (transaction, marker) in turn.partitions.transactions_in_doubt(key) {
+            for (transaction, marker) in turn.partitions.table.transactions_in_doubt(key) {
                 let topic = Arc::clone(&transaction.topic);
                 doubts.push((key, PendingMarker { topic, partition: transaction.partition, marker }));
                 open.push(transaction);
@@ -85,9 +85,9 @@ impl Coordinators {
         let waiting: BTreeSet<u32> = (0..count as u32).filter(is_here).collect();
         if waiting.is_empty() {
             // These transactions have no coordinator on this broker.
-            doubts
-                .iter()
-                .for_each(|(key, pending)| turn.partitions.clear_in_doubt(*key, pending.marker.producer_id));
+            doubts.iter().for_each(|(key, pending)| {
+                turn.partitions.table.clear_in_doubt(*key, pending.marker.producer_id)
+            });
             return;
         }
         if doubts.is_empty() {
@@ -189,7 +189,7 @@ impl Coordinators {
         for ((key, mut pending), resolution) in decided {
             match resolution {
                 Resolution::Open => {
-                    turn.partitions.clear_in_doubt(key, pending.marker.producer_id);
+                    turn.partitions.table.clear_in_doubt(key, pending.marker.producer_id);
                     continue;
                 }
                 Resolution::Committed => pending.marker.is_committed = true,
@@ -207,7 +207,7 @@ impl Coordinators {
 
     fn end_in_doubt(&mut self, turn: &mut Turn<'_>, doubt: Doubt) {
         let (key, pending) = &doubt;
-        if !turn.partitions.is_in_doubt(*key, pending.marker.producer_id) {
+        if !turn.partitions.table.is_in_doubt(*key, pending.marker.producer_id) {
             return;
         }
         let token = turn.node.token(Issuer::InDoubt);
@@ -224,7 +224,7 @@ impl Coordinators {
             turn.node.timers.insert(at, Timer::RetryVerification);
             return;
         }
-        turn.partitions.clear_in_doubt(*key, pending.marker.producer_id);
+        turn.partitions.table.clear_in_doubt(*key, pending.marker.producer_id);
         let fields = vec![
             ("partition", format!("{}-{}", pending.topic, pending.partition)),
             ("producer.id", pending.marker.producer_id.0.to_string()),

@@ -11,12 +11,14 @@ use std::sync::Arc;
 use protocol::{Now, Offset};
 use storage::Log;
 
-use super::is_wanted;
-use super::state::ReplicaState;
+use super::Lifecycle;
 use crate::messages::ids::PartitionKey;
 use crate::node::Node;
-use crate::partitions::Partitions;
-use crate::partitions::maintenance::retention::{Removal, Retention};
+use crate::partitions::table::Table;
+use crate::partitions::table::notice::Removal;
+use crate::partitions::table::placement::is_wanted;
+use crate::partitions::table::state::ReplicaState;
+use crate::partitions::tasks::Tasks;
 
 #[derive(Default)]
 pub(super) struct Deleted {
@@ -45,17 +47,17 @@ impl Deleted {
     }
 }
 
-impl Partitions {
+impl Lifecycle {
     /// Schedules the removal of this shard's `-delete` directories from the previous run.
-    pub(super) fn find_deleted(&mut self, now: Now, node: &mut Node) {
-        let identity = Arc::clone(&self.identity);
+    pub(super) fn find_deleted(&mut self, table: &mut Table, tasks: &mut Tasks, now: Now, node: &mut Node) {
+        let identity = Arc::clone(&table.identity);
         for (key, path) in identity.dirs.iter().flat_map(|dir| &dir.leftovers) {
             match key.filter(|key| identity.found.deleted_of(*key) == Some(path)) {
-                Some(key) if identity.owner(key) == self.core => {
-                    self.keep_deleted(now, node, key, path.clone())
+                Some(key) if identity.owner(key) == table.core => {
+                    self.keep_deleted(tasks, now, node, key, path.clone())
                 }
-                None if self.core.0 == 0 => {
-                    self.retention.remove_later(now, node, delay_ms(node), Removal::Dir(path.clone()))
+                None if table.core.0 == 0 => {
+                    tasks.remover.remove_later(now, node, delay_ms(node), Removal::Dir(path.clone()))
                 }
                 _ => {}
             }
@@ -63,29 +65,31 @@ impl Partitions {
     }
 
     /// Records a renamed directory and schedules its removal.
-    pub(super) fn keep_deleted(&mut self, now: Now, node: &mut Node, key: PartitionKey, path: PathBuf) {
-        self.lifecycle.deleted.entry(key).or_default().path = Some(path.clone());
-        self.retention.remove_later(now, node, delay_ms(node), Removal::Deleted(key, path));
+    pub(super) fn keep_deleted(
+        &mut self,
+        tasks: &mut Tasks,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        path: PathBuf,
+    ) {
+        self.deleted.entry(key).or_default().path = Some(path.clone());
+        tasks.remover.remove_later(now, node, delay_ms(node), Removal::Deleted(key, path));
     }
 
     /// Returns whether a directory whose delay has passed may be removed. If so, it can no longer be
     /// restored.
-    pub(in crate::partitions) fn release_deleted(
-        &mut self,
-        node: &Node,
-        key: PartitionKey,
-        path: &PathBuf,
-    ) -> bool {
-        if self.lifecycle.deleted.get(&key).is_none_or(|deleted| deleted.path.as_ref() != Some(path)) {
+    pub fn release_deleted(&mut self, table: &Table, node: &Node, key: PartitionKey, path: &PathBuf) -> bool {
+        if self.deleted.get(&key).is_none_or(|deleted| deleted.path.as_ref() != Some(path)) {
             return true;
         }
         // An undelete would bring back remote segments without the log that they belong to.
-        if self.restorable.contains(&key) && Retention::awaits_remote_deletion(self, node, key) {
+        if table.restorable.contains(&key) && table.awaits_remote_deletion(node, key) {
             return false;
         }
         let is_opening =
-            self.entries.get(&key).is_some_and(|entry| matches!(entry.state(), ReplicaState::Opening(_)));
-        !is_opening && !is_wanted(node, key) && self.lifecycle.deleted.remove(&key).is_some()
+            table.entries.get(&key).is_some_and(|entry| matches!(entry.state(), ReplicaState::Opening(_)));
+        !is_opening && !is_wanted(node, key) && self.deleted.remove(&key).is_some()
     }
 }
 

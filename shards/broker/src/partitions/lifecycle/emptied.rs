@@ -15,17 +15,17 @@
 //!   Its broker has to report an empty log (`replicas/log_sizes.rs`).
 
 use metadata::topics::{self, directory};
-use protocol::{BrokerId, ErrorCode, Now};
+use protocol::{BrokerId, ErrorCode};
 
-use super::state::{Entry, ReplicaState, Unopened};
-use super::{Stage, is_electable, named_dir};
+use super::Lifecycle;
+use super::removal::retry_with_backoff;
 use crate::health::replica::is_online;
-use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
-use crate::messages::partition::LogSize;
 use crate::node::{Node, TopicEntry};
-use crate::partitions::replication::unwritable::report_lost;
-use crate::partitions::{Partitions, sizes};
+use crate::partitions::cx::Cx;
+use crate::partitions::table::Table;
+use crate::partitions::table::placement::{is_electable, named_dir, report_lost};
+use crate::partitions::table::state::{Entry, Stage, Unopened};
 
 /// Emptied replicas that the metadata does not show as `LOST` yet. They block log creation at startup.
 #[derive(Default)]
@@ -44,131 +44,110 @@ pub struct SizeQuery {
     partition_epoch: i32,
 }
 
-impl Partitions {
+impl Lifecycle {
     /// The queries to send. A query without a result is repeated within a second.
     pub fn take_size_queries(&mut self) -> Vec<SizeQuery> {
-        std::mem::take(&mut self.lifecycle.size_queries)
-    }
-
-    /// The queried broker has reported a log size of 0.
-    pub fn on_empty_replica(&mut self, query: SizeQuery) {
-        let log = self.entries.get_mut(&query.key).and_then(Entry::unopened);
-        if let Some(log) = log.filter(|log| log.empty_replicas.0 == query.partition_epoch) {
-            log.empty_replicas.1.push(query.broker);
-        }
-    }
-
-    /// An emptied replica that has no log yet is described as the empty log that Kafka would have created.
-    pub(in crate::partitions) fn emptied_size(&self, key: PartitionKey) -> Option<LogSize> {
-        let entry = self.entries.get(&key)?;
-        if !matches!(entry.state(), ReplicaState::Waiting(log) if log.availability.is_emptied) {
-            return None;
-        }
-        let dir = self.identity.dirs.iter().position(|dir| !dir.is_lost())? as u16;
-        Some(sizes::of_empty(key, entry, dir))
+        std::mem::take(&mut self.size_queries)
     }
 
     /// Finds the unreported replicas in the first metadata image. Every shard sees the same images, so all
     /// resume creating logs at the same image.
-    pub(super) fn find_unreported(&mut self, node: &Node) {
+    pub(super) fn find_unreported(&mut self, table: &mut Table, node: &Node) {
         if !node.image.metadata_version().has_directory_assignment()
-            || !self.identity.dirs.iter().any(|dir| dir.is_blank)
+            || !table.identity.dirs.iter().any(|dir| dir.is_blank)
         {
             return;
         }
-        let found = &self.identity.found;
+        let found = &table.identity.found;
         for (topic, partition, _) in node.image.partitions() {
             let key = PartitionKey { topic: topic.id, partition };
-            if self.is_unreported(node, key)
+            if is_unreported(table, node, key)
                 && found.dir_of(&topic.name, partition, topic.id).is_none()
                 && found.deleted_of(key).is_none()
             {
-                self.lifecycle.unreported.replicas.push(key);
+                self.unreported.replicas.push(key);
             }
         }
     }
 
     /// Resumes creating logs once the metadata shows every emptied replica as `LOST`.
-    pub(super) fn check_unreported(&mut self, node: &Node) {
-        let mut replicas = std::mem::take(&mut self.lifecycle.unreported.replicas);
-        replicas.retain(|key| self.is_unreported(node, *key));
-        if replicas.is_empty() && self.lifecycle.queue.stage < Stage::Closing {
-            self.lifecycle.queue.waiting.extend(std::mem::take(&mut self.lifecycle.unreported.deferred));
+    pub(super) fn check_unreported(&mut self, table: &mut Table, node: &Node) {
+        let mut replicas = std::mem::take(&mut self.unreported.replicas);
+        replicas.retain(|key| is_unreported(table, node, *key));
+        if replicas.is_empty() && table.stage < Stage::Closing {
+            self.queue.waiting.extend(std::mem::take(&mut self.unreported.deferred));
         }
-        self.lifecycle.unreported.replicas = replicas;
+        self.unreported.replicas = replicas;
     }
 
     /// Puts off creating a log while an emptied replica is unreported. Returns whether it did.
     pub(super) fn maybe_defer_creation(&mut self, key: PartitionKey) -> bool {
-        if self.lifecycle.unreported.replicas.is_empty() {
+        if self.unreported.replicas.is_empty() {
             return false;
         }
-        self.lifecycle.unreported.deferred.push(key);
+        self.unreported.deferred.push(key);
         true
-    }
-
-    /// Whether log creation must wait until this replica is `LOST`. It must be true only for replicas that
-    /// `maybe_withhold` reports, or the wait would never end.
-    fn is_unreported(&self, node: &Node, key: PartitionKey) -> bool {
-        let named = named_dir(node, key);
-        self.identity.dirs.iter().any(|dir| dir.is_blank && !dir.is_lost() && Some(dir.id) == named)
-            && is_electable(node, key)
-            && node
-                .image
-                .partition(key.topic, key.partition)
-                .is_some_and(|it| !it.has_leader() && it.replicas.len() > 1)
-            && node.topic(key.topic).is_some_and(|topic| !topic.config.unclean_leader_election_enable)
     }
 
     /// Puts off creating the log of an emptied replica while it could be elected. Returns whether it did.
     pub(super) fn maybe_withhold(
         &mut self,
-        now: Now,
-        node: &mut Node,
+        cx: &mut Cx<'_>,
+        table: &mut Table,
         key: PartitionKey,
         topic: &TopicEntry,
-        effects: &mut Effects,
     ) -> bool {
-        let log = self.entries.get_mut(&key).and_then(Entry::unopened);
+        let log = table.entries.get_mut(&key).and_then(Entry::unopened);
         let Some(log) = log.filter(|log| log.availability.is_emptied) else { return false };
-        let Some(image) = node.image.partition(key.topic, key.partition) else { return false };
-        let own = self.identity.id;
-        let queries = &mut self.lifecycle.size_queries;
+        let Some(image) = cx.node.image.partition(key.topic, key.partition) else { return false };
+        let own = table.identity.id;
+        let queries = &mut self.size_queries;
         let is_lost = image.directory_of(own) == Some(directory::LOST);
         if image.has_leader() && image.leader != own {
             log.availability.is_emptied = image.isr.contains(&own) || image.elr.contains(&own);
             if is_lost || !log.availability.is_emptied {
                 return false;
             }
-        } else if is_last_resort(node, key, image, topic, log, queries) {
+        } else if is_last_resort(cx.node, key, image, topic, log, queries) {
             log.availability.is_emptied = false;
             return false;
         }
         if !queries.is_empty() {
-            self.replication.dirty.push(key);
+            table.replication.dirty.push(key);
         }
-        let dir = self.identity.dirs.iter().position(|dir| !dir.is_lost()).unwrap_or_default() as u16;
+        let dir = table.identity.dirs.iter().position(|dir| !dir.is_lost()).unwrap_or_default() as u16;
         log.availability.offline = Some((dir, "its log is gone, and no other replica leads".into()));
         if is_lost {
-            self.end_waits(key, ErrorCode::NotLeaderOrFollower);
-            self.maybe_report_opened(node);
+            self.end_waits(table, key, ErrorCode::NotLeaderOrFollower);
+            self.maybe_report_opened(table, cx.node);
         } else {
-            report_lost(node, key);
+            report_lost(cx.node, key);
         }
         let what = "the replica's log is gone; it stays offline until another replica leads, which may take an unclean election";
-        self.retry_with_backoff(now, node, key, what, effects);
+        retry_with_backoff(cx, table, key, what);
         true
     }
+}
 
-    /// Whether an emptied replica that is catching up has to stay `LOST`: it was eligible when its broker
-    /// stopped, and still is. A replica that was taken offline stays `LOST` too.
-    pub(super) fn must_stay_lost(&mut self, node: &Node, key: PartitionKey) -> bool {
-        let is_open = self.get(key).is_some();
-        let Some(it) = self.entries.get_mut(&key).and_then(Entry::availability_mut) else { return false };
-        let image = node.image.partition(key.topic, key.partition);
-        it.is_emptied &= image.is_some_and(|image| image.elr.contains(&self.identity.id));
-        it.is_emptied || (is_open && it.offline.is_some())
+/// The queried broker has reported a log size of 0.
+pub fn on_empty_replica(table: &mut Table, query: SizeQuery) {
+    let log = table.entries.get_mut(&query.key).and_then(Entry::unopened);
+    if let Some(log) = log.filter(|log| log.empty_replicas.0 == query.partition_epoch) {
+        log.empty_replicas.1.push(query.broker);
     }
+}
+
+/// Whether log creation must wait until this replica is `LOST`. It must be true only for replicas that
+/// `maybe_withhold` reports, or the wait would never end.
+fn is_unreported(table: &Table, node: &Node, key: PartitionKey) -> bool {
+    let named = named_dir(node, key);
+    table.identity.dirs.iter().any(|dir| dir.is_blank && !dir.is_lost() && Some(dir.id) == named)
+        && is_electable(node, key)
+        && node
+            .image
+            .partition(key.topic, key.partition)
+            .is_some_and(|it| !it.has_leader() && it.replicas.len() > 1)
+        && node.topic(key.topic).is_some_and(|topic| !topic.config.unclean_leader_election_enable)
 }
 
 /// Whether this broker's emptied replica is to lead a partition that has no other leader. Queries the other

@@ -12,12 +12,12 @@ use storage::names::{DirKind, DirName};
 
 use super::deleted::{CheckpointState, Deleted};
 use super::directory::{Creation, Opening, Unknown};
-use super::state::Unopened;
-use super::{absent_dir, is_electable, named_dir};
 use crate::messages::ids::PartitionKey;
 use crate::node::found::FoundDir;
 use crate::node::{LogDir, Node, TopicEntry};
-use crate::partitions::log_config;
+use crate::partitions::config::log_config;
+use crate::partitions::table::placement::{absent_dir, is_electable, named_dir};
+use crate::partitions::table::state::Unopened;
 
 pub(super) enum Origin {
     /// The log may be in a log dir that was offline at startup, so it must not be created again.

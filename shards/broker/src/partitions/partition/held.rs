@@ -26,66 +26,37 @@ use std::collections::BTreeMap;
 use metadata::topics;
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Mono, Offset};
 use raft::bugs;
-use storage::names::DirName;
 
 use super::{Partition, Produce, Role};
-use crate::messages::effect::Effects;
 use crate::messages::ids::{PartitionKey, RequesterKind};
-use crate::messages::log::Level;
-use crate::messages::partition::{Acks, Progress, ShardResponse};
-use crate::node::Node;
+use crate::messages::partition::Acks;
 use crate::node::kafka_followers::KafkaFollowers;
-use crate::partitions::Partitions;
-
-/// Responses leave in order, so the connection's other partitions wait as long, and so does a shutdown.
-const HOLD_MS_MAX: i64 = 2_000;
-/// The pause between queries.
-const PAUSE_MS: i64 = 10;
 
 #[derive(Default)]
 pub struct HeldProduces {
-    partitions: BTreeMap<PartitionKey, Held>,
-    check_at: Option<Mono>,
+    pub(in crate::partitions) partitions: BTreeMap<PartitionKey, Held>,
+    pub(in crate::partitions) check_at: Option<Mono>,
 }
 
-struct Held {
+pub(in crate::partitions) struct Held {
     /// Never empty.
-    produces: Vec<HeldProduce>,
+    pub produces: Vec<HeldProduce>,
     /// For the batches that are not acknowledged.
-    error: ErrorCode,
+    pub error: ErrorCode,
     /// The first other broker that has led since.
-    successor: Option<BrokerId>,
+    pub successor: Option<BrokerId>,
 }
 
-struct HeldProduce {
-    produce: Produce,
+pub(in crate::partitions) struct HeldProduce {
+    pub produce: Produce,
     /// The leader epoch of its batch.
-    epoch: LeaderEpoch,
-    /// The followers whose fetch offsets show that they have written the batch, and synced it if they must.
-    stored_by: Vec<BrokerId>,
-}
-
-/// Asks a partition's leader where the epoch `epoch` ends in its log.
-#[derive(Clone, Copy)]
-pub struct EpochQuery {
-    pub leader: BrokerId,
-    pub leader_epoch: LeaderEpoch,
-    /// This broker is still a replica of the partition.
-    pub is_replica: bool,
     pub epoch: LeaderEpoch,
-}
-
-/// A leader's log at one moment.
-pub struct LeaderLog {
-    pub leader: BrokerId,
-    /// Its largest leader epoch that is not above the requested one, and that epoch's end offset.
-    pub epoch_end: (LeaderEpoch, Offset),
-    pub log_start: Offset,
-    pub hw: Offset,
+    /// The followers whose fetch offsets show that they have written the batch, and synced it if they must.
+    pub stored_by: Vec<BrokerId>,
 }
 
 impl HeldProduces {
-    /// When [`Partitions::check_held`] is due.
+    /// When the held Produces are next checked.
     #[inline]
     #[must_use]
     pub fn deadline(&self) -> Mono {
@@ -159,113 +130,5 @@ impl Partition {
                 all.check_at = Some(Mono(0));
             }
         }
-    }
-}
-
-impl Partitions {
-    /// Fails the held Produces that no leader will report on. Returns the queries for the others.
-    pub fn check_held(
-        &mut self,
-        now: Mono,
-        node: &mut Node,
-        effects: &mut Effects,
-    ) -> Vec<(PartitionKey, EpochQuery)> {
-        let own = self.identity.id;
-        let mut queries = Vec::new();
-        for key in Vec::from_iter(self.replication.held.partitions.keys().copied()) {
-            let Some(held) = self.replication.held.partitions.get_mut(&key) else { continue };
-            let image = node.image.partition(key.topic, key.partition).filter(|it| it.has_leader());
-            let leader = image.map(|it| it.leader).filter(|it| *it != own);
-            // The producer may yet hear of the first successor. If that lacks an acknowledged batch, it
-            // rejects the next one as out of order.
-            let is_passed_on = leader.is_some_and(|it| *held.successor.get_or_insert(it) != it);
-            for HeldProduce { produce, .. } in &mut held.produces {
-                let hold_ms = if is_passed_on && produce.acks != Acks::Leader { 0 } else { HOLD_MS_MAX };
-                produce.deadline = produce.deadline.min(now.after_ms(hold_ms));
-            }
-            let epoch = held.produces[0].epoch;
-            // This broker may have been elected again.
-            let own_log = self.leader(node, key).ok().and_then(|(Partition { log, .. }, _)| {
-                let epoch_end = log.end_offset_for_epoch(epoch)?;
-                Some(LeaderLog {
-                    leader: own,
-                    epoch_end,
-                    log_start: log.log_start(),
-                    hw: log.high_watermark(),
-                })
-            });
-            match (node.image.partition(key.topic, key.partition), own_log) {
-                (Some(_), Some(log)) => self.on_leader_log(node, key, epoch, &log),
-                (Some(image), None) if image.has_leader() && image.leader != own => {
-                    let leader = image.leader;
-                    let leader_epoch = image.leader_epoch;
-                    let is_replica = image.replicas.contains(&own);
-                    queries.push((key, EpochQuery { leader, leader_epoch, is_replica, epoch }));
-                }
-                // The log has failed or is closed, and the metadata has yet to name the successor.
-                (Some(image), None) if image.leader == own && image.isr.len() > 1 => {}
-                _ => self.fail_held(now, node, key, Mono::NEVER, effects),
-            }
-            // Last, since this broker's own log may just have confirmed them.
-            self.fail_held(now, node, key, now, effects);
-        }
-        let all = &mut self.replication.held;
-        all.check_at = (!all.is_empty()).then(|| now.after_ms(PAUSE_MS));
-        queries
-    }
-
-    /// Decides the held Produces of the leader epoch `epoch` by what a later leader reports about it.
-    pub fn on_leader_log(&mut self, node: &mut Node, key: PartitionKey, epoch: LeaderEpoch, log: &LeaderLog) {
-        let Some(held) = self.replication.held.partitions.get_mut(&key) else { return };
-        held.produces.retain(|HeldProduce { produce, epoch: own_epoch, stored_by }| {
-            // A leader claims that any epoch older than its log ends at its log start offset.
-            let has_survived =
-                log.epoch_end.0 == epoch && produce.end <= log.epoch_end.1 && log.log_start < produce.end;
-            // The high watermark may wait for this broker's stalled disk for longer than the hold lasts.
-            let has_acks =
-                produce.end <= log.hw || (produce.acks == Acks::Leader && stored_by.contains(&log.leader));
-            let response = match has_survived {
-                _ if *own_epoch != epoch => return true,
-                true if has_acks => ShardResponse::Produce {
-                    error: ErrorCode::None,
-                    base_offset: produce.base,
-                    log_append_time: produce.log_append_time,
-                    log_start: log.log_start,
-                    details: None,
-                    progress: Progress { written_at: produce.written_at, ..Progress::NONE },
-                },
-                true => return true,
-                false => produce.fail(held.error),
-            };
-            self.responses.push((produce.requester, response));
-            false
-        });
-        if held.produces.is_empty() {
-            self.replication.held.partitions.remove(&key);
-            self.maybe_closed(node);
-        }
-    }
-
-    /// Fails the held Produces whose deadline is not after `due`.
-    fn fail_held(&mut self, now: Mono, node: &mut Node, key: PartitionKey, due: Mono, effects: &mut Effects) {
-        let Some(held) = self.replication.held.partitions.get_mut(&key) else { return };
-        let produces = Vec::from_iter(
-            held.produces.extract_if(.., |it| it.produce.deadline <= due).map(|it| it.produce),
-        );
-        let error = held.error;
-        if produces.is_empty() {
-            return;
-        }
-        if held.produces.is_empty() {
-            self.replication.held.partitions.remove(&key);
-        }
-        if let Some(name) = node.topic(key.topic).map(|topic| DirName::current(&topic.name, key.partition)) {
-            let what = "pending produces are unconfirmed after a leader change; retries may be duplicates";
-            node.log_limiter.log(now, effects, Level::Info, what, || {
-                vec![("partition", name), ("count", produces.len().to_string())]
-            });
-        }
-        self.responses.extend(produces.iter().map(|produce| (produce.requester, produce.fail(error))));
-        self.maybe_closed(node);
     }
 }

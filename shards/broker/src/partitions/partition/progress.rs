@@ -3,18 +3,18 @@
 
 use protocol::{BrokerId, ErrorCode, Mono};
 
+use super::isr::CommitWait;
 use super::{Partition, Produce, error_response};
 use crate::messages::ids::Requester;
 use crate::messages::partition::{Progress, ShardResponse};
 use crate::node::Node;
-use crate::partitions::replication::isr::CommitWait;
 use crate::timing::slow::DiskOperation;
 use crate::timing::stalls::StallKind;
 use crate::timing::trace::Span;
 
 impl Produce {
     /// The error response for a batch that this leader can no longer acknowledge.
-    pub(super) fn fail(&self, code: ErrorCode) -> ShardResponse {
+    pub(in crate::partitions) fn fail(&self, code: ErrorCode) -> ShardResponse {
         let mut response =
             if self.is_marker { ShardResponse::marker_error(code) } else { error_response(code, None) };
         if let ShardResponse::Produce { progress, .. } | ShardResponse::WriteMarker(_, progress) =

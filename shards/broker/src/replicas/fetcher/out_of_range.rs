@@ -14,9 +14,9 @@ use protocol::{ErrorCode, LeaderEpoch, Map, Offset};
 
 use super::{Fetcher, SentRequest};
 use crate::messages::ids::PartitionKey;
-use crate::partitions::replication::following::{Position, ReplicationFailure};
-use crate::partitions::replication::restore::TierBoundary;
-use crate::partitions::search::special;
+use crate::partitions::partition::following::{Position, ReplicationFailure};
+use crate::partitions::partition::search::special;
+use crate::partitions::tasks::restore::TierBoundary;
 use crate::peers;
 use crate::replicas::{by_topic, error_of};
 use crate::turn::Turn;
@@ -41,7 +41,7 @@ impl Fetcher {
         let wanted = match error_of(entry.error_code) {
             ErrorCode::OffsetOutOfRange => OffsetSpec::Start,
             ErrorCode::OffsetMovedToTieredStorage if entry.log_start_offset >= 0 => {
-                match turn.partitions.starts_at_last_tiered(turn.node, key) {
+                match turn.partitions.table.starts_at_last_tiered(turn.node, key) {
                     true => OffsetSpec::PendingUpload(Offset(entry.log_start_offset)),
                     false => OffsetSpec::LocalStart(Offset(entry.log_start_offset)),
                 }
@@ -90,19 +90,19 @@ impl Fetcher {
             }));
         }
         for (key, (position, wanted)) in sent {
-            let Turn { partitions, node, effects, .. } = turn;
+            let (partitions, cx) = &mut turn.partitions_cx();
             // The offset to request next, if any.
             let next = match (offsets.get(&(key.topic, key.partition.0)).copied(), wanted) {
                 (Some((start, _)), OffsetSpec::Start)
-                    if start > position.offset && partitions.starts_at_last_tiered(node, key) =>
+                    if start > position.offset && partitions.table.starts_at_last_tiered(cx.node, key) =>
                 {
                     Ok(Some(OffsetSpec::PendingUpload(start)))
                 }
                 (Some((start, _)), OffsetSpec::Start) => partitions
-                    .on_leader_start(node, key, &position, start, effects)
+                    .on_leader_start(cx, key, &position, start)
                     .map(|is_explained| (!is_explained).then_some(OffsetSpec::End)),
                 (Some((end, _)), OffsetSpec::End) => {
-                    partitions.on_leader_end(node, key, &position, end, effects).map(|()| None)
+                    partitions.on_leader_end(cx, key, &position, end).map(|()| None)
                 }
                 (
                     Some((offset, epoch)),
@@ -111,7 +111,7 @@ impl Fetcher {
                     let boundary = TierBoundary { log_start, offset, previous_epoch: epoch };
                     if offset <= log_start {
                         // Nothing is in the remote tier.
-                        let restarted = partitions.on_leader_start(node, key, &position, offset, effects);
+                        let restarted = partitions.on_leader_start(cx, key, &position, offset);
                         restarted.and_then(|is_explained| {
                             is_explained.then_some(None).ok_or(ReplicationFailure::Retry)
                         })
@@ -181,7 +181,8 @@ impl Fetcher {
     /// Restarts a partition from the remote tier. It backs off in any case, since that may still fail; a new
     /// offset ends the backoff.
     fn restore(&mut self, turn: &mut Turn<'_>, key: PartitionKey, sent: &Position, boundary: TierBoundary) {
-        let error = match turn.partitions.on_tier_boundary(turn.node, key, sent, boundary, turn.effects) {
+        let (partitions, cx) = &mut turn.partitions_cx();
+        let error = match partitions.on_tier_boundary(cx, key, sent, boundary) {
             Ok(()) => ErrorCode::None,
             Err(_) => ErrorCode::OffsetMovedToTieredStorage,
         };

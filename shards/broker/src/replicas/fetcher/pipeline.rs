@@ -87,7 +87,7 @@ impl Pipeline {
     /// would not send the rest again.
     #[inline(never)]
     pub fn add_write(&mut self, turn: &mut Turn<'_>, key: PartitionKey, entry: &PartitionData<'_>) {
-        let end = turn.partitions.write_progress(key).map_or(Offset::ZERO, |progress| progress.end);
+        let end = turn.partitions.table.write_progress(key).map_or(Offset::ZERO, |progress| progress.end);
         if end.0 != entry.end_offset {
             self.end_soon();
         }
@@ -99,7 +99,8 @@ impl Pipeline {
     fn remove_written(&mut self, turn: &mut Turn<'_>) {
         let written_count = self.written_count();
         while let Some(write) = self.writes.front() {
-            match turn.partitions.write_progress(write.key).filter(|progress| write.end <= progress.end) {
+            match turn.partitions.table.write_progress(write.key).filter(|progress| write.end <= progress.end)
+            {
                 Some(progress) if write.end <= progress.start => {
                     self.writes.pop_front();
                     continue;
@@ -161,7 +162,7 @@ impl Fetcher {
         for write @ &Write { key, end, .. } in &pipeline.writes {
             let Some(state) = self.partitions.get_mut(&key) else { continue };
             state.mark_dirty(key, &mut self.dirty);
-            let is_written = turn.partitions.write_progress(key).is_some_and(|it| end <= it.start);
+            let is_written = turn.partitions.table.write_progress(key).is_some_and(|it| end <= it.start);
             if self.append_deadline <= now && !is_written && !self.paused.contains(&key) {
                 self.append_deadline = pipeline.deadline_of(write);
                 self.paused.extend((self.append_deadline <= now).then_some(key));
@@ -198,7 +199,7 @@ impl Fetcher {
         while pipeline.needs_fetch() {
             let wait_ms = if pipeline.phase == Phase::Running {
                 let wait_ms = turn.node.identity.config.fixed.replica_fetch_wait_max_ms;
-                turn.partitions.replication.slow.fetch_wait_ms(now, &turn.node.identity, wait_ms)
+                turn.partitions.fetch_wait_ms(now, wait_ms)
             } else {
                 pipeline.phase = Phase::Ending;
                 0
@@ -221,7 +222,7 @@ impl Fetcher {
         let (Some(sent), Some(state)) = (self.session.position(key), self.partitions.get_mut(&key)) else {
             return false;
         };
-        let position = turn.partitions.written_position(turn.now, turn.node, key);
+        let position = turn.partitions.table.written_position(turn.now, turn.node, key);
         let Some(position) = position.filter(|it| it.leader_epoch == sent.leader_epoch) else { return false };
         if position.offset > sent.offset {
             state.sent = Some(position);
@@ -231,11 +232,12 @@ impl Fetcher {
         // With `flush.messages`, the written offset falls back while a sync is in flight.
         if position.offset >= sent.offset {
             self.session.set(key, Some(position));
-        } else if turn.partitions.write_progress(key).is_none_or(|progress| progress.end < sent.offset) {
+        } else if turn.partitions.table.write_progress(key).is_none_or(|progress| progress.end < sent.offset)
+        {
             return false;
         }
         let needs_ordinary_fetch = now < state.backoff.until
-            || (state.behind_hw.is_some() && turn.partitions.is_catching_up(now, key));
+            || (state.behind_hw.is_some() && turn.partitions.table.is_catching_up(now, key));
         state.is_dirty = needs_ordinary_fetch;
         let is_bulk = matches!(self.purpose, Purpose::Bulk);
         if state.weight.is_heavy(now) != is_bulk && sibling != Sibling::Absent && self.moves_from <= now {

@@ -175,7 +175,7 @@ fn bits<'a>(ids: impl IntoIterator<Item = &'a BrokerId>) -> u8 {
 /// A broker's replica, if its log is open and in service.
 pub fn replica_on(host: &Host, key: PartitionKey) -> Option<&Partition> {
     let node = host.node.as_ref()?;
-    let mut open = node.shard(node.identity.owner(key).0)?.partitions().open();
+    let mut open = node.shard(node.identity.owner(key).0)?.partitions().table.open();
     open.find(|partition| partition.key == key && partition.role != Role::Offline)
 }
 
@@ -219,7 +219,7 @@ impl Audit {
     /// Records this turn's commits of leaders that the next image removes, which cannot be seen later. Only a
     /// leader is ever ahead of the ledger.
     pub fn before_image(&mut self, files: Files<'_>, number: usize, shard: &Shard, image: &Image) {
-        for partition in shard.partitions().open() {
+        for partition in shard.partitions().table.open() {
             let now = Replica::of(partition);
             let key = partition.key;
             let next = image.partition(key.topic, key.partition);
@@ -241,7 +241,7 @@ impl Audit {
         // `__transaction_state` is checked first, because on a single node a PrepareCommit or PrepareAbort
         // record and its transaction markers are committed in the same turn.
         let of = |is_state| {
-            shard.partitions().open().filter(move |it| (&*it.topic == TRANSACTION_TOPIC) == is_state)
+            shard.partitions().table.open().filter(move |it| (&*it.topic == TRANSACTION_TOPIC) == is_state)
         };
         for partition in of(true).chain(of(false)) {
             let now = Replica::of(partition);

@@ -110,7 +110,7 @@ impl Audit {
 
     /// Records the finished remote segments in a shard's metadata.
     pub(super) fn note_finished(&mut self, shard: &Shard) {
-        let finished = shard.partitions().remote_logs.values().flat_map(RemoteLog::finished);
+        let finished = shard.partitions().table.remote_logs.values().flat_map(RemoteLog::finished);
         self.finished.extend(finished.map(|segment| segment.id));
     }
 
@@ -223,6 +223,6 @@ fn has_dir(host: &Host, segment: &StoredSegment, suffix: &str) -> bool {
 
 fn remote_log_on(host: &Host, key: PartitionKey) -> Option<&RemoteLog> {
     let node = host.node.as_ref()?;
-    let remote = node.shard(node.identity.owner(key).0)?.partitions().remote_logs.get(&key)?;
+    let remote = node.shard(node.identity.owner(key).0)?.partitions().table.remote_logs.get(&key)?;
     remote.is_loaded().then_some(remote)
 }
