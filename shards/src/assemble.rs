@@ -14,6 +14,7 @@ use broker::node::identity::{self, LogDirError, Origin};
 pub use broker::node::retention_hold::RetentionHold;
 use broker::quorum::tiered;
 use broker::report::{Report, ReportRequest};
+use broker::timing::slow::Task;
 use broker::timing::stalls::InlineWrite;
 use broker::timing::trace::{Delay, Span, TurnEnd};
 use broker::{Effects, Event, Quorum, Shard};
@@ -123,6 +124,13 @@ impl Machine for Core {
         match self {
             Self::Shard(shard) => shard.tick(now, effects),
             Self::Quorum(quorum) => quorum.tick(now, effects),
+        }
+    }
+
+    fn step(&mut self, now: Now, effects: &mut Effects) -> Option<Task> {
+        match self {
+            Self::Shard(shard) => shard.step(now, effects),
+            Self::Quorum(quorum) => quorum.step(now, effects),
         }
     }
 

@@ -19,6 +19,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker::budget::Budget;
 use broker::connections::PASS_SIZE_MAX;
 use broker::machine::Machine;
 use broker::messages::effect::Effects;
@@ -225,7 +226,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         }
         self.sockets.tick(self.now.mono, &mut self.backend, &mut self.events);
         let events_count = self.events.len() - received_count;
-        let unrelated_ns = self.run_passes();
+        let unrelated_ns = self.run_passes(Budget::new(began));
         self.sockets
             .on_handled(Span::new(began, self.now.mono).ns().saturating_sub(unrelated_ns), events_count);
         for (conn, result) in self.files.take_loaded() {
@@ -362,7 +363,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
 
     /// Runs the state machine and performs its effects until no event is left, up to `PASSES_MAX` times.
     /// Returns the part of that time which no request has caused: waits for the disk, and background work.
-    fn run_passes(&mut self) -> u64 {
+    fn run_passes(&mut self, mut budget: Budget) -> u64 {
         let mut background_ns = 0;
         self.files.take_waited_ns();
         let deferred_count = self.sockets.drained_count();
@@ -380,13 +381,21 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.events.clear();
                 break;
             }
-            if self.events.is_empty() && self.machine.deadline() > self.now.mono {
+            if self.events.is_empty()
+                && (self.machine.deadline() > self.now.mono || budget.is_spent(self.now.mono))
+            {
                 break;
             }
             let began = self.machine.is_timed().then(|| self.backend.mono());
             let clock = || self.backend.mono();
-            let (ended, worker) =
-                turn::run_pass(&mut self.machine, self.now, &mut self.events, &mut self.effects, clock);
+            let (ended, worker) = turn::run_pass(
+                &mut self.machine,
+                self.now,
+                &mut self.events,
+                &mut self.effects,
+                &mut budget,
+                clock,
+            );
             if let Some(began) = began {
                 self.machine.on_pass_timed(self.now, ended.since(began));
             }

@@ -1,8 +1,8 @@
 //! Jobs: long computations and file work of several steps, on threads of their own in several job queues.
 //!
-//! Each core has a thread for *Compute* and one for *File*; *Failover* and *Long* are node-wide pools. So a
-//! validation that a client waits for is never delayed by a sync, nor a failover by a compaction or a
-//! deletion. The threads of a *Sasl* or *Probe* queue start with its first job.
+//! Each core has a thread for *Compute* and one for *File*; *Large*, *Failover* and *Long* are node-wide
+//! pools. So a validation that a client waits for is never delayed by a sync, nor a failover by a compaction
+//! or a deletion. The threads of a *Sasl* or *Probe* queue start with its first job.
 //!
 //! If the log dirs are on several devices, each device has its own *File* threads and its own two pools, so
 //! that a disk that hangs delays only its own jobs. The common queues then keep the jobs that name no log
@@ -33,6 +33,8 @@ use crate::workers::{Tasks, Workers};
 const FILE_NICE: i32 = 5;
 /// A long job holds file system locks that appends and rolls need, so saturated shards must not starve it.
 const LONG_NICE: i32 = 8;
+/// A client waits for a large request, so it gets more of a saturated CPU than a long job.
+const LARGE_NICE: i32 = 4;
 /// So many shards can wait for their syncs on one device at the same time.
 const FILE_THREADS_MIN: usize = 4;
 const LONG_CPUS_MAX: usize = 32;
@@ -67,6 +69,7 @@ fn start_pool(name: &str, count: usize, nice: i32, cpus: &[usize], disk: &Arc<dy
 /// The pools that all cores share.
 pub struct NodePools {
     cpus: ThreadCpus,
+    large: Pool,
     common: SharedPools,
     of_devices: Vec<SharedPools>,
     /// The shards' *File* queues, in the order of `of_devices`.
@@ -101,6 +104,9 @@ impl NodePools {
             })
         };
         let common = start(String::new(), cpus_count)?;
+        // Each shard may have a read-only request here, and its coordinators should not wait behind it.
+        let large_count = 2 + cpus_count.min(usize::from(shards)).min(LONG_CPUS_MAX);
+        let large = start_pool("jobs-large", large_count, LARGE_NICE, &cpus.jobs, disk)?;
         let of_devices =
             (0..devices.len()).map(|index| start(format!("-{index}"), cpus_count.div_ceil(devices.len())));
         let of_devices = of_devices.collect::<io::Result<_>>()?;
@@ -114,7 +120,7 @@ impl NodePools {
         let dirs = log_dirs.iter().map(|dir| {
             (devices.iter().position(|device| Some(*device) == dir.device), Arc::clone(&dir.activity))
         });
-        Ok(Arc::new(Self { cpus, common, of_devices, files_of_devices, dirs: dirs.collect() }))
+        Ok(Arc::new(Self { cpus, large, common, of_devices, files_of_devices, dirs: dirs.collect() }))
     }
 }
 
@@ -172,6 +178,7 @@ impl Jobs {
                 None => self.files.put(queued),
             },
             JobQueue::Compute | JobQueue::Failover => pools.failover.put(queued),
+            JobQueue::Large => self.node.large.put(queued),
             JobQueue::Long => pools.long.put(queued),
             JobQueue::Sasl(_) | JobQueue::Probe(_) => {
                 if self.on_demand.iter().all(|(known, _)| *known != queue) {
@@ -224,9 +231,11 @@ impl Drop for AbortOnPanic {
 
 fn work(tasks: Tasks<QueuedJob>, nice: i32, disk: &dyn Disk) {
     let _guard = AbortOnPanic;
-    if nice == LONG_NICE {
-        // Niceness alone lets a deletion finish its time slice while a woken thread waits.
+    if matches!(nice, LONG_NICE | LARGE_NICE) {
+        // Niceness alone lets a job finish its time slice while a woken thread waits.
         sys::thread::run_in_short_slices();
+    }
+    if nice == LONG_NICE {
         disk::gate_this_thread();
     }
     if nice > 0 {

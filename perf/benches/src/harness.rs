@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use broker::budget::Budget;
 use broker::machine::Machine;
 use broker::messages::client::ANONYMOUS;
 use broker::messages::effect::Effect;
@@ -183,13 +184,14 @@ impl Harness {
     /// the stages of a request are counted as in a node.
     pub fn run(&mut self) {
         let began = self.now.mono;
+        let mut budget = Budget::new(began);
         while !self.events.is_empty() {
             let now = self.now;
             let clock = || {
                 self.now.mono.0 += 1;
                 self.now.mono
             };
-            turn::run_pass(&mut self.shard, now, &mut self.events, &mut self.effects, clock);
+            turn::run_pass(&mut self.shard, now, &mut self.events, &mut self.effects, &mut budget, clock);
             self.counts.turns += 1;
             std::mem::swap(&mut self.list, &mut self.effects.list);
             let mut list = std::mem::take(&mut self.list);

@@ -222,10 +222,13 @@ pub const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
 /// The topic that lists the remote segments of tiered topics (KIP-405).
 pub const REMOTE_LOG_METADATA_TOPIC: &str = "__remote_log_metadata";
 
+/// The topics of the coordinators.
+pub const INTERNAL_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
+
 /// Whether clients see the topic flagged internal.
 #[must_use]
 pub fn is_internal(name: &str) -> bool {
-    matches!(name, "__consumer_offsets" | "__transaction_state" | "__share_group_state")
+    INTERNAL_TOPICS.contains(&name)
 }
 
 /// Returns the reason if `name` is invalid, as Kafka words it after "Topic name is invalid: ".

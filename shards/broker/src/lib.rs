@@ -9,6 +9,7 @@
 
 pub mod api;
 pub mod broker_lifecycle;
+pub mod budget;
 pub mod connections;
 pub mod coordinators;
 pub mod error;

@@ -11,6 +11,7 @@ use protocol::{Mono, Now};
 use crate::messages::effect::Effects;
 use crate::messages::event::Event;
 use crate::report::{Report, ReportRequest};
+use crate::timing::slow::Task;
 use crate::timing::stalls::InlineWrite;
 use crate::timing::trace::{Delay, Span, TurnEnd};
 
@@ -24,8 +25,15 @@ pub trait Machine {
         None
     }
 
-    /// Runs expired timers. Called when `deadline` has passed, and may be called at any time.
+    /// Runs expired timers, or queues them as steps. Called when `deadline` has passed, and may be called at
+    /// any time.
     fn tick(&mut self, now: Now, effects: &mut Effects);
+
+    /// Runs one step of deferred work (`budget.rs`), and returns what it was for; `None` if none is left.
+    /// `deadline` has passed while any is left.
+    fn step(&mut self, _now: Now, _effects: &mut Effects) -> Option<Task> {
+        None
+    }
 
     /// Ends a pass and emits its batched work, such as one append per partition.
     fn finish(&mut self, now: Now, effects: &mut Effects);

@@ -217,6 +217,8 @@ pub struct DeferredCounts {
     pub request_slices: u64,
     /// Responses that a job encoded.
     pub responses: u64,
+    /// Requests for which a job borrowed the coordinator.
+    pub loans: u64,
 }
 
 impl std::ops::AddAssign for DeferredCounts {
@@ -227,6 +229,7 @@ impl std::ops::AddAssign for DeferredCounts {
         self.list_slices += other.list_slices;
         self.request_slices += other.request_slices;
         self.responses += other.responses;
+        self.loans += other.loans;
     }
 }
 
@@ -551,7 +554,13 @@ impl ApiCounts {
         self.sizes.add(&other.sizes);
         self.times.add(&other.times);
         self.throttles.add(&other.throttles);
-        for (code, count) in &other.errors {
+        self.add_error_counts(0, &other.errors);
+    }
+
+    /// Adds the counts of entries without an error, and of error codes.
+    pub fn add_error_counts(&mut self, successes_count: u64, errors: &[(ErrorCode, u64)]) {
+        self.successes += successes_count;
+        for (code, count) in errors {
             match self.errors.iter_mut().find(|(known, _)| known == code) {
                 Some((_, known)) => *known += count,
                 None => self.errors.push((*code, *count)),

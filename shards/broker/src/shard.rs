@@ -7,6 +7,7 @@
 mod delivery;
 mod report;
 mod stuck;
+mod timers;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,7 +33,7 @@ use crate::messages::quota::QuotaKind;
 use crate::messages::security::SecurityValidator;
 use crate::messages::timer::Timer;
 use crate::node::newest::Subscription;
-use crate::node::{Identity, Node};
+use crate::node::{Identity, Node, Slices};
 use crate::partitions::Partitions;
 use crate::partitions::checkpoints::Dirs;
 use crate::partitions::cx::Cx;
@@ -43,6 +44,7 @@ use crate::replicas::Replicas;
 use crate::report::{Report, ReportRequest};
 use crate::share::Shares;
 use crate::tiered::Tiered;
+use crate::timing::slow::Task;
 use crate::timing::stalls::{InlineWrite, StallKind};
 use crate::timing::trace::{Delay, Span, TurnEnd};
 use crate::turn::Turn;
@@ -132,6 +134,12 @@ impl Shard {
         self.replicas.heavy_count()
     }
 
+    /// For the simulator, whose small slices come with a tiny budget.
+    #[must_use]
+    pub fn slices(&self) -> Slices {
+        self.node.identity.slices
+    }
+
     /// How often work on groups was left to a later turn or to a job.
     #[must_use]
     pub fn deferred_counts(&self) -> crate::metrics::DeferredCounts {
@@ -192,6 +200,7 @@ impl Shard {
             JobResult::RecordSearched(token, _) => return self.partitions.table.searcher(*token),
             JobResult::Validated(batches) => batches.first()?.request,
             JobResult::ResponseBody(request, _) | JobResult::GroupsDecoded(request, _) => *request,
+            JobResult::ReadOnly(request, ..) | JobResult::CommitChecked(request, _) => *request,
             JobResult::TelemetrySubscribed(found) => found.request,
             JobResult::TelemetryPushed(pushed) => pushed.request,
             _ => return None,
@@ -221,6 +230,15 @@ impl Shard {
                 self.wake(now, pushed.request, Wake::Pushed(pushed), effects)
             }
             JobResult::ResponseBody(request, body) => self.wake(now, request, Wake::Body(body), effects),
+            JobResult::ReadOnly(request, key, result) => {
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.on_read_only_result(&mut turn, request, key, result);
+            }
+            JobResult::CommitChecked(request, result) => {
+                let (checked, decisions) = result.map(|result| *result).unzip();
+                self.node.audit.add(decisions.unwrap_or_default());
+                self.wake(now, request, Wake::CommitChecked(checked.map(Box::new)), effects);
+            }
             JobResult::GroupsDecoded(request, groups) => {
                 self.wake(now, request, Wake::Groups(groups), effects)
             }
@@ -238,6 +256,10 @@ impl Shard {
             JobResult::CoordinatorComputed(computed) => {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.on_computed(&mut turn, *computed);
+            }
+            JobResult::CoordinatorReturned(returned) => {
+                let (coordinators, mut turn) = self.coordinators(now, effects);
+                coordinators.on_returned(&mut turn, *returned);
             }
             JobResult::Share(token, result) => {
                 let (shares, mut turn) = self.shares(now, effects);
@@ -424,60 +446,18 @@ impl Machine for Shard {
     }
 
     fn tick(&mut self, now: Now, effects: &mut Effects) {
-        let mut due = std::mem::take(&mut self.due);
-        self.node.timers.expire(now.mono, &mut due);
-        for due in due.drain(..) {
-            match due {
-                Timer::Request(request) => self.wake(now, request, Wake::Due, effects),
-                Timer::RetryVerification => {
-                    let (coordinators, mut turn) = self.coordinators(now, effects);
-                    coordinators.retry_verifications(&mut turn);
-                    self.partitions.on_timer(&mut Cx { now, node: &mut self.node, effects }, due);
-                }
-                Timer::Unmute(conn) => {
-                    let (requests, mut turn) = self.requests(now, effects);
-                    requests.on_unmute_timer(&mut turn, conn);
-                }
-                // The end of this pass cancels the move.
-                Timer::ConnectionMove => {}
-                Timer::RetryShareState(number) => {
-                    self.coordinators.persister.attempt(now.mono, &mut self.node, number)
-                }
-                Timer::SharePartition(token) => {
-                    let (shares, mut turn) = self.shares(now, effects);
-                    shares.on_partition_due(&mut turn, token);
-                }
-                Timer::CheckpointRetry(dir) => self.dirs.retry(now.mono, &mut self.node, dir, effects),
-                Timer::ShareWait(holder) => {
-                    let (shares, mut turn) = self.shares(now, effects);
-                    shares.on_wait_due(&mut turn, holder);
-                }
-                Timer::ShareWatch(holder) => {
-                    let (shares, mut turn) = self.shares(now, effects);
-                    shares.on_watch_due(&mut turn, holder);
-                }
-                Timer::ShareFetch(id) => {
-                    let (shares, mut turn) = self.shares(now, effects);
-                    shares.on_fetch_due(&mut turn, id);
-                }
-                Timer::Tiered => self.with_tiered(now, effects, Tiered::on_timer),
-                Timer::Listings => {
-                    let (coordinators, mut turn) = self.coordinators(now, effects);
-                    coordinators.continue_listings(&mut turn);
-                }
-                Timer::Coordinator(key) => {
-                    let (coordinators, mut turn) = self.coordinators(now, effects);
-                    coordinators.on_timer(&mut turn, key);
-                }
-                due => self.partitions.on_timer(&mut Cx { now, node: &mut self.node, effects }, due),
-            }
-        }
-        self.due = due;
-        let resolved = self.node.resolve_stale();
-        self.partitions.configure(&mut Cx { now, node: &mut self.node, effects }, resolved);
+        self.node.timers.expire(now.mono, &mut self.due);
+        self.node.steps.extend(self.due.drain(..));
         self.requests.connections().expire_auth(now.mono, &mut self.node, effects);
         self.links.tick(now.mono, &mut self.node, effects);
         self.deliver(now, effects);
+    }
+
+    fn step(&mut self, now: Now, effects: &mut Effects) -> Option<Task> {
+        let timer = self.node.steps.pop_front()?;
+        self.on_timer(now, timer, effects);
+        self.deliver(now, effects);
+        Some(timers::task_of(timer))
     }
 
     fn finish(&mut self, now: Now, effects: &mut Effects) {
@@ -576,6 +556,6 @@ impl Machine for Shard {
             .min(self.partitions.table.replication.held.deadline())
             .min(self.links.deadline())
             .min(self.requests.deadline())
-            .min(if self.node.stale_topics.is_empty() { Mono::NEVER } else { Mono(0) })
+            .min(if self.node.steps.is_empty() { Mono::NEVER } else { Mono(0) })
     }
 }

@@ -1,13 +1,14 @@
 //! A pass: the order in which a core handles events and emits effects.
 //!
 //! The event loop and the simulator both run this pure code. A pass handles all available events, then
-//! expired timers, then calls the machine's `finish`. Its effects are performed together. Immediate
-//! completions, such as an inline append, cause another pass before the loop sends and sleeps. Those passes
-//! together form a turn.
+//! expired timers and other deferred work within the turn's budget, then calls the machine's `finish`. Its
+//! effects are performed together. Immediate completions, such as an inline append, cause another pass before
+//! the loop sends and sleeps. Those passes together form a turn.
 
 use protocol::{Mono, Now};
 
 use crate::broker_lifecycle::producer_ids::ProducerIds;
+use crate::budget::Budget;
 use crate::machine::Machine;
 use crate::messages::effect::Effects;
 use crate::messages::event::Event;
@@ -36,8 +37,14 @@ impl Turn<'_> {
 }
 
 /// Runs a turn of one pass in which no time passes, and whose responses are sent at once.
-pub fn run<M: Machine>(machine: &mut M, now: Now, events: &mut Vec<Event>, effects: &mut Effects) {
-    run_pass(machine, now, events, effects, || now.mono);
+pub fn run<M: Machine>(
+    machine: &mut M,
+    now: Now,
+    events: &mut Vec<Event>,
+    effects: &mut Effects,
+    mut budget: Budget,
+) {
+    run_pass(machine, now, events, effects, &mut budget, || now.mono);
     machine.on_turn_end(&TurnEnd { began: now.mono, sending: now.mono, now, backlogs: &[] }, effects);
 }
 
@@ -48,6 +55,7 @@ pub fn run_pass<M: Machine>(
     now: Now,
     events: &mut Vec<Event>,
     effects: &mut Effects,
+    budget: &mut Budget,
     clock: impl FnMut() -> Mono,
 ) -> (Mono, Worker) {
     debug_assert!(effects.list.is_empty() && effects.bytes.is_empty(), "the last pass has left effects");
@@ -61,14 +69,32 @@ pub fn run_pass<M: Machine>(
         handle(machine, now, event, effects, &mut laps);
     }
     if machine.deadline() <= now.mono {
-        laps.begin(Some(TIMERS));
-        machine.tick(now, effects);
-        laps.end(TIMERS);
+        run_deferred(machine, now, effects, budget, &mut laps);
     }
     machine.finish(now, effects);
     let (pass, busiest) = laps.finish(now.mono);
     machine.on_pass_end(pass);
     (pass.to, busiest)
+}
+
+#[inline(never)]
+fn run_deferred<M: Machine>(
+    machine: &mut M,
+    now: Now,
+    effects: &mut Effects,
+    budget: &mut Budget,
+    laps: &mut Laps<impl FnMut() -> Mono>,
+) {
+    laps.begin(Some(TIMERS));
+    machine.tick(now, effects);
+    let (mut ended, _) = laps.end(TIMERS);
+    while !budget.is_spent(ended)
+        && let Some(task) = machine.step(now, effects)
+    {
+        let step_ns;
+        (ended, step_ns) = laps.end(Worker::Task(task));
+        budget.spend(step_ns);
+    }
 }
 
 #[inline(always)]

@@ -418,15 +418,14 @@ impl Groups {
     }
 
     /// Handles the timers of only one group, so that a rejected write cannot fail another group's responses.
-    /// If no group is due, runs a slice of maintenance. Returns whether a group was handled;
-    /// [`Groups::deadline`] shows whether more is due.
-    pub fn tick(&mut self, world: &World<'_>, out: &mut Vec<Output>) -> bool {
+    /// If no group is due, runs a slice of maintenance. [`Groups::deadline`] shows whether more is due.
+    pub fn tick(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
         let due = self.due.first().filter(|(at, _)| *at <= world.now.mono);
         let Some((_, name)) = due.cloned() else {
             if self.maintenance.deadline() <= world.now.mono {
                 self.run_maintenance(world, out);
             }
-            return false;
+            return;
         };
         match self.group_mut(&name) {
             Some(Group::Classic(_)) => classic::tick(self, world, &name, out),
@@ -436,7 +435,6 @@ impl Groups {
             None => {}
         }
         self.rearm(&name);
-        true
     }
 
     /// Adds the rebalances since the previous call to the host's totals.

@@ -26,6 +26,7 @@ pub mod record;
 pub mod settings;
 pub mod share;
 pub mod share_state;
+mod size;
 pub mod streams;
 pub mod timers;
 pub mod topics;

@@ -1,7 +1,7 @@
 //! Maintenance of all groups: starts timers after a load, expires offsets, and removes the offsets of deleted
 //! topics.
 //!
-//! Each task walks the groups in id order, one slice per turn, so that it does not delay requests.
+//! Each task walks the groups in id order, one slice per step, so that it does not delay requests.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
@@ -15,9 +15,6 @@ use crate::messages::Output;
 use crate::offsets::Retention;
 use crate::topics::Topic;
 use crate::{events, share};
-
-/// The fixed cost of visiting a group, as an equivalent number of committed offsets.
-const GROUP_AS_OFFSETS_COUNT: usize = 20;
 
 /// The queued maintenance scans over all groups.
 #[derive(Default, Debug)]
@@ -95,12 +92,12 @@ impl Groups {
         }
         let Some(mut walk) = self.maintenance.walks.pop_front() else { return };
         let mut looked_at = 0;
-        while looked_at < world.settings.slices.maintenance_offsets_count {
+        while looked_at < world.settings.slices.step_count {
             let from = walk.last.take().map_or(Bound::Unbounded, Bound::Excluded);
             let next = self.held.range::<Arc<str>, _>((from, Bound::Unbounded)).next();
             let Some((name, held)) = next else { return };
             let name = name.clone();
-            looked_at += held.offsets.len() + GROUP_AS_OFFSETS_COUNT;
+            looked_at += 1 + held.offsets.len();
             self.wake(world, &name, out);
             match &walk.kind {
                 WalkKind::Wake => {}

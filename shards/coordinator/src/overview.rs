@@ -137,12 +137,6 @@ impl Groups {
         out.push(Output::Response(request_id, Response::Delete(result)));
     }
 
-    /// The number of groups that ListGroups scans.
-    #[must_use]
-    pub fn held_count(&self) -> usize {
-        self.held.len()
-    }
-
     /// Handles ListGroups in a single step, without spreading the scan over several turns.
     pub(crate) fn list(&self, request_id: RequestId, filter: &GroupFilter, out: &mut Vec<Output>) {
         let mut listing = Listing::default();

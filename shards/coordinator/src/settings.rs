@@ -50,50 +50,23 @@ pub struct Settings {
     pub slices: Slices,
 }
 
-/// How much work is done in one turn of a shard before the rest is left to a later turn or to a job. No
-/// config key sets these; the simulator makes them small, so that a few groups reach the same paths as many.
+/// How much work a shard does in one piece. No config key sets these; the simulator makes them small, so that
+/// a few groups reach the same paths as many.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Slices {
+    /// The items that one step of deferred work handles, such as records, groups, offsets or responses.
+    pub step_count: usize,
+    /// The most entries, such as topics, partitions or members, that a request may have without a job.
+    pub inline_entries_count: usize,
     /// The largest target assignment that is computed on the shard instead of in a job, measured in
     /// partitions, members and subscribed topics.
     pub assignment_size_max: usize,
-    /// The committed offsets that expiration and other scans over all groups visit per turn. Each group
-    /// counts as 20 additional offsets.
-    pub maintenance_offsets_count: usize,
-    /// The number of groups whose expired timers are handled per turn.
-    pub timer_groups_count: usize,
-    /// The number of records that a loading coordinator replays per turn.
-    pub load_records_count: usize,
-    /// The number of groups or transactional ids that ListGroups and ListTransactions scan per turn.
-    pub list_count: usize,
-    /// The number of groups of one request, such as DescribeGroups or OffsetFetch, that are passed to their
-    /// coordinators per turn.
-    pub request_groups_count: usize,
-    /// The number of groups, members and partitions per turn in the response to a multi-group request. A
-    /// larger response is encoded in a job.
-    pub response_entries_count: usize,
 }
 
 impl Slices {
-    /// Each limit corresponds to a fraction of a millisecond of work.
-    pub const DEFAULT: Self = Self {
-        assignment_size_max: 2_000,
-        maintenance_offsets_count: 4_000,
-        timer_groups_count: 200,
-        load_records_count: 1_500,
-        list_count: 1_000,
-        request_groups_count: 250,
-        response_entries_count: 4_000,
-    };
-    pub const SMALL: Self = Self {
-        assignment_size_max: 0,
-        maintenance_offsets_count: 1,
-        timer_groups_count: 1,
-        load_records_count: 3,
-        list_count: 1,
-        request_groups_count: 1,
-        response_entries_count: 2,
-    };
+    /// A step takes tens of microseconds, and inline work up to half a millisecond.
+    pub const DEFAULT: Self = Self { step_count: 32, inline_entries_count: 500, assignment_size_max: 2_000 };
+    pub const SMALL: Self = Self { step_count: 1, inline_entries_count: 2, assignment_size_max: 0 };
 }
 
 /// One group's config (`kafka-configs.sh --entity-type groups`), merged with the broker defaults.

@@ -30,7 +30,7 @@ pub trait Topics {
 }
 
 /// The topics that have changed lately in their id, partition count or racks.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct TopicChanges {
     /// The metadata version and topic name of each change, oldest first.
     recent: VecDeque<(u64, String)>,

@@ -110,7 +110,7 @@ impl Wait {
             Self::Stream(stream) => (stream.reader.unsent > 0).then_some(Awaited::Client),
             Self::Forward(_) | Self::ProducerId(_) => Some(Awaited::Controller),
             Self::Session(..) | Self::Alteration(..) | Self::Body(_) => None,
-            Self::Subscription(..) | Self::Pushed(_) => None,
+            Self::Subscription(..) | Self::Pushed(_) | Self::ReadOnlyQueue(..) => None,
         };
         if let Some(awaited) = awaited {
             trace.on_waited(awaited, from, deadline, now);

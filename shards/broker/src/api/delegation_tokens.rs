@@ -91,7 +91,7 @@ pub fn describe(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let principal = cx.client.principal.to_string();
     let throttle_time_ms = cx.client.throttle_ms();
     let request = request.into_owned();
-    cx.respond_from_job(JobQueue::Long, move |_, out, version| {
+    cx.respond_from_job(JobQueue::Large, move |_, out, version| {
         let owners: Option<BTreeSet<String>> = (request.owners.as_ref()).map(|owners| {
             owners.iter().map(|it| format!("{}:{}", it.principal_type, it.principal_name)).collect()
         });

@@ -63,7 +63,7 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
                 is_fenced: broker.fenced,
             })
         });
-        (brokers.collect(), any_alive_broker(cx.node))
+        (brokers.collect(), any_alive_broker(&image, &mut cx.node.rng))
     } else {
         let controllers = image.controllers.values().filter_map(|controller| {
             let endpoint = controller.endpoints.iter().find(|e| e.listener == listener.name)?;

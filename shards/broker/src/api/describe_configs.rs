@@ -25,43 +25,44 @@ use protocol::wire::Reader;
 use protocol::writers::DescribeConfigsResponseWriter;
 use protocol::{EncodeError, ErrorCode, Map, Set};
 
-use super::{NodeCx, Outcome, config_docs, encode};
-use crate::node::Node;
+use super::config_docs;
+use super::read_only::{Output, ReadCx};
+use crate::messages::read_only::ReadOnlyError;
+use crate::node::snapshot::Snapshot;
 
 /// The size limit of a response with repeated resources, or with groups or subscriptions without overrides.
 const SURPLUS_SIZE_MAX: usize = 16 << 20;
 /// The most bytes of encoded configs that are cached while a response is written.
 const KEPT_SIZE_MAX: usize = 4 << 20;
+/// What it costs to look up a resource and copy its encoded configs, in entries.
+const RESOURCE_ENTRIES_COUNT: usize = 5;
 
-pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
-    let Ok(request) = DescribeConfigsRequest::decode(&mut Reader::new(body), cx.head.version) else {
-        return Outcome::MALFORMED;
-    };
+pub fn serve(cx: &ReadCx<'_>, out: &mut Output<'_>, body: &[u8]) -> Result<(), ReadOnlyError> {
+    let request = DescribeConfigsRequest::decode(&mut Reader::new(body), cx.version)?;
+    out.charge(request.resources.len() * RESOURCE_ENTRIES_COUNT)?;
     // Unauthorized resources come last in the response.
     let mut resources: Vec<_> =
         request.resources.iter().map(|resource| (resource, denial(cx, resource))).collect();
     resources.sort_by_key(|(_, denial)| denial.is_some());
-    let node = &*cx.node;
-    let throttle_ms = cx.client.throttle_ms();
-    encode(cx.out, cx.head, |out, version| write(node, &request, &resources, throttle_ms, version, out))
+    write(cx, &request, &resources, out)
 }
 
 /// A resource and its authorization error, if any.
 type Row<'r, 'a> = (&'r DescribeConfigsResource<'a>, Option<(ErrorCode, &'static str)>);
 
 fn write(
-    node: &Node,
+    cx: &ReadCx<'_>,
     request: &DescribeConfigsRequest<'_>,
     resources: &[Row<'_, '_>],
-    throttle_ms: i32,
-    version: i16,
-    out: &mut Vec<u8>,
-) -> Result<(), EncodeError> {
+    out: &mut Output<'_>,
+) -> Result<(), ReadOnlyError> {
+    let ReadCx { node, client, version, .. } = *cx;
     let is_known =
         |resource: &DescribeConfigsResource<'_>| ResourceKind(resource.resource_type).name().is_some();
     let all_known = request.resources.iter().all(is_known);
-    let from = out.len();
-    let mut writer = DescribeConfigsResponseWriter::begin(out, version, throttle_ms, resources.len())?;
+    let from = out.bytes.len();
+    let mut writer =
+        DescribeConfigsResponseWriter::begin(out.bytes, version, client.throttle_ms(), resources.len())?;
     let mut seen = Set::default();
     let mut kept: Map<Subject<'_>, Entries> = Map::default();
     let describe = Describe { node, request, version };
@@ -83,7 +84,7 @@ fn write(
                 // A long resource name can make the message too long to encode.
                 let message = message.filter(|message| message.len() <= i16::MAX as usize);
                 let error = (code.code(), Some(message.as_deref().unwrap_or_default()));
-                writer.result(out, error, name, 0, |_| ())?;
+                writer.result(out.bytes, error, name, 0, |_| ())?;
                 continue;
             }
         };
@@ -92,8 +93,8 @@ fn write(
             // The overrides are hashed and compared for every entry, however few keys it requests.
             reread_size += own.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>();
         }
-        if is_surplus && (out.len() - from).max(reread_size) > SURPLUS_SIZE_MAX {
-            return Err(EncodeError::TooLong);
+        if is_surplus && (out.bytes.len() - from).max(reread_size) > SURPLUS_SIZE_MAX {
+            return Err(EncodeError::TooLong.into());
         }
         if kept_size > KEPT_SIZE_MAX {
             kept.clear();
@@ -102,6 +103,7 @@ fn write(
         let entries = match kept.entry(subject) {
             std::collections::hash_map::Entry::Occupied(entry) => entry.into_mut(),
             std::collections::hash_map::Entry::Vacant(entry) => {
+                out.charge(subject.entries_count())?;
                 let entries = match subject {
                     Subject::Own(kind, own) if ResourceKind(kind) == ResourceKind::TOPIC => {
                         describe.topic(own, &mut plain_topic)?
@@ -114,12 +116,12 @@ fn write(
         };
         let wanted = entries.indexes(resource.configuration_keys.as_deref().unwrap_or_default());
         let count = wanted.as_ref().map_or(entries.ends.len(), Vec::len);
-        writer.result(out, (0, Some("")), name, count, |out| match wanted {
+        writer.result(out.bytes, (0, Some("")), name, count, |out| match wanted {
             None => out.extend_from_slice(&entries.bytes),
             Some(indexes) => indexes.into_iter().for_each(|index| out.extend_from_slice(entries.get(index))),
         })?;
     }
-    writer.end(out);
+    writer.end(out.bytes);
     Ok(())
 }
 
@@ -134,6 +136,15 @@ enum Subject<'a> {
 }
 
 impl Subject<'_> {
+    /// What it costs to describe these configs, for [`Output::charge`].
+    fn entries_count(self) -> usize {
+        match self {
+            Self::Broker | Self::AllBrokers => 1_000,
+            Self::Loggers => 300,
+            Self::Own(_, own) => 100 + own.len(),
+        }
+    }
+
     /// Whether a client can get these configs for any name that it invents, as for a group without overrides.
     fn is_unset(self) -> bool {
         matches!(self, Self::Own(kind, own) if ResourceKind(kind) != ResourceKind::TOPIC && own.is_empty())
@@ -150,7 +161,7 @@ struct Entries {
 
 /// The inputs for encoding configs.
 struct Describe<'a> {
-    node: &'a Node,
+    node: &'a Snapshot,
     request: &'a DescribeConfigsRequest<'a>,
     version: i16,
 }
@@ -250,7 +261,7 @@ fn reject<T>(code: ErrorCode, message: String) -> Result<T, Rejection> {
 }
 
 /// Returns the authorization error for the resource, if any.
-fn denial(cx: &NodeCx<'_>, resource: &DescribeConfigsResource<'_>) -> Option<(ErrorCode, &'static str)> {
+fn denial(cx: &ReadCx<'_>, resource: &DescribeConfigsResource<'_>) -> Option<(ErrorCode, &'static str)> {
     let (kind, code, message) = match ResourceKind(resource.resource_type) {
         ResourceKind::TOPIC => {
             (ResourceType::Topic, ErrorCode::TopicAuthorizationFailed, "Topic authorization failed.")
@@ -271,7 +282,7 @@ fn denial(cx: &NodeCx<'_>, resource: &DescribeConfigsResource<'_>) -> Option<(Er
 /// The overrides of a resource that has none.
 static NO_OVERRIDES: Props = Props::new();
 
-fn subject<'a>(node: &'a Node, resource: &DescribeConfigsResource<'_>) -> Result<Subject<'a>, Rejection> {
+fn subject<'a>(node: &'a Snapshot, resource: &DescribeConfigsResource<'_>) -> Result<Subject<'a>, Rejection> {
     let name: &str = &resource.resource_name;
     let kind = ResourceKind(resource.resource_type);
     let own = || {
@@ -311,7 +322,7 @@ fn subject<'a>(node: &'a Node, resource: &DescribeConfigsResource<'_>) -> Result
 }
 
 /// Whether the name is this node's id.
-fn check_node(node: &Node, name: &str, or: &str) -> Result<(), Rejection> {
+fn check_node(node: &Snapshot, name: &str, or: &str) -> Result<(), Rejection> {
     let here = node.identity.id.0;
     match name.parse::<i32>() {
         Ok(id) if id == here => Ok(()),

@@ -7,9 +7,7 @@
 //! A client without Describe on a topic does not learn whether the topic exists.
 
 use std::borrow::Cow;
-use std::sync::Arc;
 
-use bytes::BytesMut;
 use metadata::image::Image;
 use metadata::topics::{self, Topic};
 use protocol::client::describe_topic_partitions::{
@@ -20,20 +18,26 @@ use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 use protocol::{BrokerId, ErrorCode, PartitionIndex};
 
-use super::metadata::{absent, leader, offline_replicas};
-use super::{Cx, Outcome};
+use super::metadata::{OPERATIONS_ENTRIES_COUNT, absent, leader, offline_replicas};
+use super::read_only::{Output, ReadCx};
+use crate::messages::read_only::ReadOnlyError;
 
-pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let Ok(request) = DescribeTopicPartitionsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::MALFORMED;
+pub fn serve(cx: &ReadCx<'_>, out: &mut Output<'_>, body: &[u8]) -> Result<(), ReadOnlyError> {
+    let ReadCx { node, client, listener, version } = *cx;
+    let request = DescribeTopicPartitionsRequest::decode(&mut Reader::new(body), version)?;
+    let image = &*node.image;
+    let limit =
+        node.identity.config.fixed.max_request_partition_size_limit.min(request.response_partition_limit);
+    let page = Page { image, listener: &listener.name, limit: limit.max(1) };
+    let mut charge = |partitions_count: usize| {
+        out.charge(OPERATIONS_ENTRIES_COUNT + partitions_count.min(page.limit as usize))
     };
-    let identity = Arc::clone(&cx.node.identity);
-    let listener = Arc::clone(cx.node.listener(cx.client.listener));
-    let image = Arc::clone(&cx.node.image);
-    let limit = identity.config.fixed.max_request_partition_size_limit.min(request.response_partition_limit);
-    let page = Page { image: &image, listener: &listener.name, limit: limit.max(1) };
-    let client = &*cx.client;
-    let node = &*cx.node;
+    if request.topics.is_empty() {
+        image.topics_from("").try_for_each(|topic| charge(topic.partitions.len()))?;
+    }
+    for topic in &request.topics {
+        charge(image.topic_named(&topic.name).map_or(0, |topic| topic.partitions.len()))?;
+    }
     let operations = |name: &str| {
         let may_describe = match request.topics.is_empty() {
             true => client.allows_quietly(node, AclOperation::Describe, ResourceType::Topic, name),
@@ -42,7 +46,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         may_describe.then(|| client.operations(node, ResourceType::Topic, name))
     };
     let response = page.turn(&request, operations).unwrap_or_else(|code| error_response(&request, code));
-    cx.respond(response)
+    out.respond(cx, response)
 }
 
 /// The error response to an invalid request.

@@ -5,7 +5,6 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use metadata::access::ScramKey;
 use metadata::image::Image;
@@ -17,39 +16,43 @@ use protocol::client::describe_user_scram_credentials::{
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
 
+use super::read_only::{Output, ReadCx};
 use super::{NodeCx, Outcome};
+use crate::messages::read_only::ReadOnlyError;
 
 /// SCRAM-SHA-256 and SCRAM-SHA-512.
 const MECHANISMS: [i8; 2] = [1, 2];
 
-pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
-    let Ok(request) = DescribeUserScramCredentialsRequest::decode(&mut Reader::new(body), cx.head.version)
-    else {
-        return Outcome::MALFORMED;
-    };
+pub fn serve(cx: &ReadCx<'_>, out: &mut Output<'_>, body: &[u8]) -> Result<(), ReadOnlyError> {
+    let request = DescribeUserScramCredentialsRequest::decode(&mut Reader::new(body), cx.version)?;
+    out.charge(request.users.as_ref().map_or(0, Vec::len))?;
     if !cx.client.allows_cluster(cx.node, AclOperation::Describe) {
         // Kafka repeats the error for each user, without the name.
         let error_code = ErrorCode::ClusterAuthorizationFailed.code();
         let row =
             DescribeUserScramCredentialsResult { error_code, error_message: None, ..Default::default() };
-        return cx.respond(DescribeUserScramCredentialsResponse {
-            error_code,
-            error_message: None,
-            results: vec![row; request.users.map_or(0, |users| users.len())],
-            ..Default::default()
-        });
+        return out.respond(
+            cx,
+            DescribeUserScramCredentialsResponse {
+                error_code,
+                error_message: None,
+                results: vec![row; request.users.map_or(0, |users| users.len())],
+                ..Default::default()
+            },
+        );
     }
-    let image = Arc::clone(&cx.node.image);
+    let image = &cx.node.image;
     // Counts how often the request names each user. An empty list means all users.
     let mut users: BTreeMap<&str, usize> = BTreeMap::new();
     for user in request.users.iter().flatten() {
         *users.entry(&user.name).or_default() += 1;
     }
     if users.is_empty() {
+        out.charge(image.scram.len())?;
         users.extend(image.scram.keys().map(|key| (&*key.user, 1)));
     }
-    let results = users.into_iter().map(|(user, count)| describe(&image, user, count > 1)).collect();
-    cx.respond(DescribeUserScramCredentialsResponse { results, ..Default::default() })
+    let results = users.into_iter().map(|(user, count)| describe(image, user, count > 1)).collect();
+    out.respond(cx, DescribeUserScramCredentialsResponse { results, ..Default::default() })
 }
 
 /// Rejects a request on the controller listener.

@@ -114,7 +114,7 @@ const NOT_AVAILABLE: (ErrorCode, &str) =
 /// Returns the leader of the key's partition in `topic`. Requests the topic's creation if it does not exist.
 fn locate(cx: &mut Cx<'_>, topic: &str, name: &str) -> Option<Location> {
     let Some(key) = coordinators::coordinator_partition(cx.node, topic, name) else {
-        cx.auto_create.request(cx.node, None, &mut [topic], cx.effects);
+        cx.auto_create.request(cx.node, None, &[topic], cx.effects);
         return None;
     };
     let leader = cx.node.image.partition(key.topic, key.partition)?.leader;

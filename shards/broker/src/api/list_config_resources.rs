@@ -5,9 +5,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-use bytes::BytesMut;
 use metadata::image::Image;
 use metadata::records::ResourceKind;
 use protocol::ErrorCode;
@@ -17,8 +15,8 @@ use protocol::client::list_config_resources::{
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
 
-use super::{Cx, Outcome};
-use crate::messages::job::JobQueue;
+use super::read_only::{Output, ReadCx};
+use crate::messages::read_only::ReadOnlyError;
 
 const ALL: [ResourceKind; 5] = [
     ResourceKind::TOPIC,
@@ -28,11 +26,9 @@ const ALL: [ResourceKind; 5] = [
     ResourceKind::GROUP,
 ];
 
-pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let Ok(request) = ListConfigResourcesRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::MALFORMED;
-    };
-    let served = if cx.head.version == 0 { &[ResourceKind::CLIENT_METRICS][..] } else { &ALL };
+pub fn serve(cx: &ReadCx<'_>, out: &mut Output<'_>, body: &[u8]) -> Result<(), ReadOnlyError> {
+    let request = ListConfigResourcesRequest::decode(&mut Reader::new(body), cx.version)?;
+    let served = if cx.version == 0 { &[ResourceKind::CLIENT_METRICS][..] } else { &ALL };
     let mut kinds: BTreeSet<ResourceKind> =
         request.resource_types.iter().copied().map(ResourceKind).collect();
     let rejection = if !cx.client.allows_cluster(cx.node, AclOperation::DescribeConfigs) {
@@ -43,20 +39,20 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         ErrorCode::None
     };
     if !rejection.is_none() {
-        return cx
-            .respond(ListConfigResourcesResponse { error_code: rejection.code(), ..Default::default() });
+        return out
+            .respond(cx, ListConfigResourcesResponse { error_code: rejection.code(), ..Default::default() });
     }
     if kinds.is_empty() {
         kinds.extend(served);
     }
-    let image = Arc::clone(&cx.node.image);
-    let throttle_time_ms = cx.client.throttle_ms();
-    cx.respond_from_job(JobQueue::Compute, move |_, out, version| {
-        let config_resources = kinds.iter().flat_map(|kind| named(&image, *kind)).collect();
-        let response =
-            ListConfigResourcesResponse { throttle_time_ms, config_resources, ..Default::default() };
-        response.encode(out, version)
-    })
+    let image = &cx.node.image;
+
+    out.charge(image.topic_ids().len())?;
+    for kind in [ResourceKind::GROUP, ResourceKind::CLIENT_METRICS] {
+        image.configured(kind).try_for_each(|_| out.charge(1))?;
+    }
+    let config_resources = kinds.iter().flat_map(|kind| named(image, *kind)).collect();
+    out.respond(cx, ListConfigResourcesResponse { config_resources, ..Default::default() })
 }
 
 /// Lists all resources of one type.

@@ -13,9 +13,7 @@
 //! A client without Describe on a topic does not learn whether the topic exists.
 
 use std::borrow::Cow;
-use std::sync::Arc;
 
-use bytes::BytesMut;
 use metadata::config::java;
 use metadata::image::Image;
 use metadata::topics::{self, Partition, Topic};
@@ -25,44 +23,49 @@ use protocol::client::metadata::{
 };
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
-use protocol::{BrokerId, ErrorCode, Set, Uuid};
+use protocol::{BrokerId, ErrorCode, Rng, Set, Uuid};
 
-use super::{Cx, Outcome};
-use crate::node::Node;
+use super::read_only::{Output, ReadCx};
+use crate::messages::read_only::ReadOnlyError;
+use crate::node::Listener;
 
-pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let version = cx.head.version;
-    let Ok(request) = MetadataRequest::decode(&mut Reader::new(&body), version) else {
-        return Outcome::MALFORMED;
-    };
+/// What the authorized operations of a topic cost, in entries.
+pub const OPERATIONS_ENTRIES_COUNT: usize = 4;
+const BROKERS_PER_ENTRY: usize = 4;
+
+pub fn serve(cx: &ReadCx<'_>, out: &mut Output<'_>, body: &[u8]) -> Result<(), ReadOnlyError> {
+    let ReadCx { node, client, listener, version } = *cx;
+    let request = MetadataRequest::decode(&mut Reader::new(body), version)?;
     let requested = match requested(&request, version) {
         Ok(requested) => requested,
-        Err(code) => return cx.respond(error_response(&request, code)),
+        Err(code) => return out.respond(cx, error_response(&request, code)),
     };
-    let image = Arc::clone(&cx.node.image);
-    let identity = Arc::clone(&cx.node.identity);
-    let listener = Arc::clone(cx.node.listener(cx.client.listener));
-    let view = View { image: &image, listener: &listener.name, version };
+    let image = &*node.image;
+    out.charge(image.brokers.len() / BROKERS_PER_ENTRY)?;
+    let view = View { image, listener: &listener.name, version };
     let mut response = MetadataResponse {
         brokers: view.brokers(),
-        cluster_id: Some(Cow::Borrowed(identity.cluster.as_str())),
-        controller_id: any_alive_broker(cx.node).0,
+        cluster_id: Some(Cow::Borrowed(node.identity.cluster.as_str())),
+        controller_id: any_alive_broker(image, &mut node.rng.clone()).0,
         ..Default::default()
     };
-    let client = &*cx.client;
-    let node = &*cx.node;
+    if response.brokers.is_empty() {
+        response.brokers.extend(view.own_broker(node.identity.id, listener));
+    }
     let allows = |operation, name: &str| client.allows(node, operation, ResourceType::Topic, name);
-    let describes = |topic: &&Arc<Topic>| allows(AclOperation::Describe, &topic.name);
     let mut missing = Vec::new();
     let mut denied = Vec::new();
     match requested {
         RequestedTopics::All => {
-            let is_listed = |topic: &&Arc<Topic>| {
-                client.allows_quietly(node, AclOperation::Describe, ResourceType::Topic, &topic.name)
-            };
-            response.topics.extend(image.topics_from("").filter(is_listed).map(|topic| view.topic(topic)));
+            out.charge(image.topic_ids().len())?;
+            for topic in image.topics_from("") {
+                if client.allows_quietly(node, AclOperation::Describe, ResourceType::Topic, &topic.name) {
+                    response.topics.push(view.topic(topic, out)?);
+                }
+            }
         }
         RequestedTopics::Ids(ids) => {
+            out.charge(ids.len())?;
             let unknown = ids.iter().filter(|id| image.topic(**id).is_none());
             response.topics.extend(unknown.map(|id| MetadataResponseTopic {
                 name: None,
@@ -70,12 +73,16 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 error_code: ErrorCode::UnknownTopicId.code(),
                 ..Default::default()
             }));
-            let (shown, hidden): (Vec<_>, Vec<_>) =
-                ids.iter().filter_map(|id| image.topic(*id)).partition(describes);
-            response.topics.extend(shown.into_iter().map(|topic| view.topic(topic)));
-            denied.extend(hidden.into_iter().map(|topic| (None, topic.id)));
+            for topic in ids.iter().filter_map(|id| image.topic(*id)) {
+                if allows(AclOperation::Describe, &topic.name) {
+                    response.topics.push(view.topic(topic, out)?);
+                } else {
+                    denied.push((None, topic.id));
+                }
+            }
         }
         RequestedTopics::Names(names) => {
+            out.charge(names.len())?;
             let buckets = java::buckets_copied_from(names.len()).max(16);
             for name in names {
                 if !allows(AclOperation::Describe, name) {
@@ -83,7 +90,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                     continue;
                 }
                 match image.topic_named(name) {
-                    Some(topic) => response.topics.push(view.topic(topic)),
+                    Some(topic) => response.topics.push(view.topic(topic, out)?),
                     None => missing.push(name),
                 }
             }
@@ -93,12 +100,16 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         }
     }
     let mut creation_denied = Vec::new();
-    if request.allow_auto_topic_creation && identity.config.fixed.auto_create_topics_enable {
+    if request.allow_auto_topic_creation && node.identity.config.fixed.auto_create_topics_enable {
         if !client.allows_cluster_quietly(node, AclOperation::Create) {
             (missing, creation_denied) =
                 missing.into_iter().partition(|name| allows(AclOperation::Create, name));
         }
-        cx.auto_create.request(cx.node, Some(cx.client), &mut missing, cx.effects);
+        // Kafka lists the topics that it creates after those that it cannot.
+        let is_valid = |name: &&str| topics::name_error(name).is_none();
+        missing.sort_by_cached_key(is_valid);
+        let valid = missing.iter().copied().filter(is_valid);
+        out.side_effects.missing_topics.extend(valid.map(str::to_owned));
     }
     response.topics.extend(missing.into_iter().map(|name| MetadataResponseTopic {
         error_code: absent(name).code(),
@@ -106,9 +117,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         is_internal: topics::is_internal(name),
         ..Default::default()
     }));
-    let client = &*cx.client;
-    let node = &*cx.node;
     if request.include_topic_authorized_operations {
+        out.charge(response.topics.len() * OPERATIONS_ENTRIES_COUNT)?;
         // An unknown topic id has no topic name, so its authorized operations cannot be computed.
         for topic in &mut response.topics {
             if let Some(name) = &topic.name {
@@ -126,7 +136,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         topic_id,
         ..Default::default()
     }));
-    cx.respond(response)
+    out.respond(cx, response)
 }
 
 /// The requested topics, without duplicates.
@@ -184,13 +194,13 @@ pub fn absent(name: &str) -> ErrorCode {
 }
 
 /// Picks a random live broker; `BrokerId::NONE` if there is none.
-pub fn any_alive_broker(node: &mut Node) -> BrokerId {
-    let count = node.image.alive_brokers().count() as u64;
+pub fn any_alive_broker(image: &Image, rng: &mut Rng) -> BrokerId {
+    let count = image.alive_brokers().count() as u64;
     if count == 0 {
         return BrokerId::NONE;
     }
-    let at = node.rng.next_u64() % count;
-    node.image.alive_brokers().nth(at as usize).map_or(BrokerId::NONE, |broker| broker.id)
+    let at = rng.next_u64() % count;
+    image.alive_brokers().nth(at as usize).map_or(BrokerId::NONE, |broker| broker.id)
 }
 
 /// The metadata as it looks on one listener.
@@ -214,14 +224,33 @@ impl<'a> View<'a> {
         alive.collect()
     }
 
-    fn topic(&self, topic: &'a Topic) -> MetadataResponseTopic<'a> {
-        MetadataResponseTopic {
+    /// This broker as it has registered, or else as it is about to.
+    fn own_broker(&self, id: BrokerId, listener: &'a Listener) -> Option<MetadataResponseBroker<'a>> {
+        let broker = self.image.brokers.get(&id);
+        let registered = broker.and_then(|broker| broker.endpoint(self.listener));
+        let advertised = listener.advertised.as_ref().map(|(host, port)| (host.as_str(), *port));
+        let (host, port) = registered.map(|it| (it.host.as_str(), it.port)).or(advertised)?;
+        Some(MetadataResponseBroker {
+            node_id: id.0,
+            host: Cow::Borrowed(host),
+            port: i32::from(port),
+            rack: broker.and_then(|broker| broker.rack.as_deref()).map(Cow::Borrowed),
+        })
+    }
+
+    fn topic(
+        &self,
+        topic: &'a Topic,
+        out: &mut Output<'_>,
+    ) -> Result<MetadataResponseTopic<'a>, ReadOnlyError> {
+        out.charge(topic.partitions.len())?;
+        Ok(MetadataResponseTopic {
             name: Some(Cow::Borrowed(&*topic.name)),
             topic_id: topic.id,
             is_internal: topics::is_internal(&topic.name),
             partitions: topic.partitions.iter().map(|(index, p)| self.partition(index.0, p)).collect(),
             ..Default::default()
-        }
+        })
     }
 
     fn partition(&self, index: i32, partition: &Partition) -> MetadataResponsePartition {

@@ -31,6 +31,7 @@ pub mod list_offsets;
 pub mod metadata;
 pub mod offset_for_leader_epoch;
 pub mod produce;
+pub mod read_only;
 pub mod requests;
 mod sasl;
 pub mod share;
@@ -42,7 +43,7 @@ pub mod unsupported;
 pub mod waiting;
 mod write_txn_markers;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use protocol::header::RequestHeader;
 use protocol::wire::{EncodeError, Reader};
 use protocol::{ApiKey, BrokerId, Map, Message, Now, Set};
@@ -67,6 +68,9 @@ use crate::node::moves::REQUEST_VOTES;
 use crate::node::{ListenerKind, Node};
 use crate::partitions::Partitions;
 use crate::timing::trace::Trace;
+
+/// A response body up to this size is copied, so that it leaves in one send with its header.
+const COPIED_BODY_SIZE_MAX: usize = 64 << 10;
 
 /// The context of a request handler on a shard.
 pub struct Cx<'a> {
@@ -114,6 +118,8 @@ pub struct Scratch {
     pub produce: Vec<produce::PlannedBatch>,
     /// The file ranges of a response, each with its position in `effects.bytes`.
     pub pieces: Vec<(usize, FileRange)>,
+    /// The body of a large response, until its connection takes it.
+    pub body: Option<Bytes>,
     /// Detects duplicate partitions in a request, by topic hash and partition index.
     pub seen: Set<(u64, i32)>,
     /// Like `seen`, for Fetch. The value is the index of the first entry.
@@ -138,6 +144,8 @@ impl Scratch {
 pub enum Outcome {
     /// The complete response starts at this position in `effects.bytes`.
     Responded(usize),
+    /// The response's header starts at this position, and its body is in `Scratch::body`.
+    RespondedWithBody(usize),
     /// The request needs no response.
     Nothing,
     /// The request is pending.
@@ -274,6 +282,23 @@ impl Cx<'_> {
         self.wait(Wait::Body(self.head))
     }
 
+    /// Responds with a body that a job has encoded. A large one is sent from its own buffer.
+    pub fn respond_with_body(&mut self, body: Vec<u8>) -> Outcome {
+        if body.len() <= COPIED_BODY_SIZE_MAX {
+            return encode(&mut self.effects.bytes, self.head, |out, _| {
+                out.extend_from_slice(&body);
+                Ok(())
+            });
+        }
+        let from = reply::begin(&mut self.effects.bytes, self.head);
+        if reply::end(&mut self.effects.bytes, from, body.len()).is_err() {
+            self.effects.bytes.truncate(from);
+            return Outcome::Close(CloseReason::ResponseTooLarge);
+        }
+        self.scratch.body = Some(body.into());
+        Outcome::RespondedWithBody(from)
+    }
+
     /// Registers the request as pending.
     pub fn wait(&mut self, wait: Wait) -> Outcome {
         self.waiting.insert(self.now.mono, &mut self.node.timers, self.request, wait);
@@ -387,6 +412,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     match table::by(cx.head.key, ListenerKind::Broker) {
         Handler::Shard(start) => start(cx, body),
         Handler::Node(serve) => serve(&mut cx.node_cx(), &body),
+        Handler::ReadOnly(serve) => read_only::start(cx, serve, body),
         Handler::Controller => forward::start(cx, body),
         Handler::Raft | Handler::Envelope | Handler::Unsupported => Outcome::NO_RESULT,
     }

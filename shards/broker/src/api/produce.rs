@@ -37,6 +37,7 @@ use crate::messages::partition::{PartitionRequest, ShardResponse, Transactional}
 use crate::messages::usage::Access;
 use crate::metrics::TopicSlot;
 use crate::node::{Node, TopicEntry};
+use crate::partitions;
 use crate::partitions::partition::error_response;
 
 /// A batch that has been located in the request but not yet dispatched.
@@ -56,6 +57,9 @@ const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__sha
 const ADMIN_CLIENT: &str = "__admin_client";
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
+    if !cx.node.stale_topics.is_empty() {
+        refresh_configs(cx, &body);
+    }
     let mut gather = cx.waiting.gather(cx.head, finish);
     let mut planned = std::mem::take(&mut cx.scratch.produce);
     planned.clear();
@@ -70,6 +74,18 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     dispatch(cx, body, &mut gather, &planned);
     cx.scratch.produce = planned;
     cx.wait_for(gather)
+}
+
+/// Applies the pending config changes of the request's topics, before its batches are validated.
+#[cold]
+fn refresh_configs(cx: &mut Cx<'_>, body: &[u8]) {
+    let Ok(request) = ProduceRequestView::decode(&mut Reader::new(body), cx.head.version) else { return };
+    for topic in request.topic_data {
+        let named = topic.name.to_str().and_then(|name| cx.node.topic_named(name));
+        let id = named.map_or(topic.topic_id, |known| known.id);
+        let partitions_cx = &mut partitions::cx::Cx { now: cx.now, node: cx.node, effects: cx.effects };
+        cx.partitions.refresh_config(partitions_cx, id);
+    }
 }
 
 /// Decodes and authorizes the request. Adds every partition to `gather`, and the accepted batches to

@@ -21,7 +21,7 @@ use super::fetch::session::SessionCache;
 use super::fetch::{followers, idle_partitions, pipeline};
 use super::telemetry::Instances;
 use super::waiting::{Wait, Waiting, Wake};
-use super::{Cx, Outcome, Scratch, fetch};
+use super::{Cx, Outcome, Scratch, fetch, read_only};
 use crate::broker_lifecycle::auto_create::AutoCreate;
 use crate::connections::auth::Admission;
 use crate::connections::{Connections, Reply, Start, is_produce};
@@ -34,6 +34,7 @@ use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
 use crate::messages::peer::PeerError;
 use crate::messages::quota::QuotaKind;
+use crate::messages::read_only::ReadOnlyResult;
 use crate::messages::request_head::RequestHead;
 use crate::messages::timer::Timer;
 use crate::node::{Identity, Node};
@@ -177,7 +178,7 @@ impl Requests {
 
     /// Creates an internal topic on the broker's own behalf.
     pub fn create_internal_topic(&mut self, node: &mut Node, name: &str, effects: &mut Effects) {
-        self.shared.auto_create.request(node, None, &mut [name], effects);
+        self.shared.auto_create.request(node, None, &[name], effects);
     }
 
     /// For connection events that concern no request.
@@ -305,6 +306,25 @@ impl Requests {
         if let Some(request) = self.shared.waiting.disown(token) {
             self.wake(turn, request, Wake::Read(token, result));
         }
+    }
+
+    /// Completes a large read-only request, and starts the next one.
+    pub fn on_read_only_result(
+        &mut self,
+        turn: &mut Turn<'_>,
+        request: RequestRef,
+        key: ApiKey,
+        mut result: Box<ReadOnlyResult>,
+    ) {
+        read_only::record(turn.node, key, &mut result.side_effects);
+        self.shared.waiting.read_only.has_job = false;
+        // The queued requests go before the next one of this connection.
+        while !self.shared.waiting.read_only.has_job
+            && let Some(next) = self.shared.waiting.read_only.queued.pop_front()
+        {
+            self.wake(turn, next, Wake::Due);
+        }
+        self.wake(turn, request, Wake::ReadOnly(result));
     }
 
     /// Resumes a fetch with the result of its page cache check.
@@ -559,6 +579,10 @@ impl Requests {
             Outcome::Close(reason) => {
                 turn.node.metrics.closed_without_response += 1;
                 self.connections.close(turn.node, request, reason, effects)
+            }
+            Outcome::RespondedWithBody(from) => {
+                let body = self.shared.scratch.body.take().unwrap_or_default();
+                self.connections.respond_with_body(request, from, body, effects)
             }
             Outcome::Responded(from) if self.shared.scratch.pieces.is_empty() => {
                 self.connections.respond(request, Reply::Bytes, from, effects)

@@ -18,7 +18,7 @@ use super::{
 };
 use super::{
     find_coordinator, init_producer_id, list_config_resources, list_offsets, metadata,
-    offset_for_leader_epoch, produce, sasl, telemetry,
+    offset_for_leader_epoch, produce, read_only, sasl, telemetry,
 };
 use crate::node::ListenerKind;
 
@@ -29,6 +29,8 @@ pub enum Handler {
     Shard(fn(&mut Cx<'_>, BytesMut) -> Outcome),
     /// A function that can run on any core.
     Node(fn(&mut NodeCx<'_>, &[u8]) -> Outcome),
+    /// A function that only reads the metadata and the config. It runs inline, or in a job if it is large.
+    ReadOnly(read_only::Serve),
     /// The active controller, to which brokers forward the request (KIP-590).
     Controller,
     /// The state machine of the metadata log.
@@ -47,7 +49,7 @@ struct Row {
 
 macro_rules! table {
     ($($key:ident: $on_broker:expr, $on_controller:expr;)*) => {{
-        use Handler::{Controller, Envelope, Node, Unsupported, Raft, Shard};
+        use Handler::{Controller, Envelope, Node, Raft, ReadOnly, Shard, Unsupported};
         [$(Row { key: ApiKey::$key, on_broker: $on_broker, on_controller: $on_controller },)*]
     }};
 }
@@ -58,7 +60,7 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     Produce:                               Shard(produce::start),                        Unsupported;
     Fetch:                                 Shard(fetch::start),                          Raft;
     ListOffsets:                           Shard(list_offsets::start),                   Unsupported;
-    Metadata:                              Shard(metadata::start),                       Unsupported;
+    Metadata:                              ReadOnly(metadata::serve),                    Unsupported;
     OffsetCommit:                          Shard(offsets::commit),                      Unsupported;
     OffsetFetch:                           Shard(offset_fetch::start),                  Unsupported;
     FindCoordinator:                       Shard(find_coordinator::start),               Unsupported;
@@ -80,10 +82,10 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     EndTxn:                                Shard(ending::start),                         Unsupported;
     WriteTxnMarkers:                       Shard(write_txn_markers::start),              Unsupported;
     TxnOffsetCommit:                       Shard(transactions::offsets::commit),         Unsupported;
-    DescribeAcls:                          Shard(describe_acls::start),                  Node(describe_acls::serve);
+    DescribeAcls:                          ReadOnly(describe_acls::serve),               ReadOnly(describe_acls::serve);
     CreateAcls:                            Controller,                                   Controller;
     DeleteAcls:                            Controller,                                   Controller;
-    DescribeConfigs:                       Node(describe_configs::serve),                Node(describe_configs::serve);
+    DescribeConfigs:                       ReadOnly(describe_configs::serve),            ReadOnly(describe_configs::serve);
     AlterConfigs:                          Shard(alter_configs::start_legacy),            Controller;
     AlterReplicaLogDirs:                   Shard(alter_replica_log_dirs::start),         Unsupported;
     DescribeLogDirs:                       Shard(describe_log_dirs::start),              Unsupported;
@@ -101,7 +103,7 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     OffsetDelete:                          Shard(offsets::delete),                      Unsupported;
     DescribeClientQuotas:                  Shard(describe_client_quotas::start),         Unsupported;
     AlterClientQuotas:                     Controller,                                   Controller;
-    DescribeUserScramCredentials:          Node(describe_user_scram_credentials::serve), Node(describe_user_scram_credentials::reject);
+    DescribeUserScramCredentials:          ReadOnly(describe_user_scram_credentials::serve), Node(describe_user_scram_credentials::reject);
     AlterUserScramCredentials:             Controller,                                   Controller;
     Vote:                                  Unsupported,                                       Raft;
     BeginQuorumEpoch:                      Unsupported,                                       Raft;
@@ -125,8 +127,8 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     GetTelemetrySubscriptions:             Shard(telemetry::start),                      Unsupported;
     PushTelemetry:                         Shard(telemetry::start),                      Unsupported;
     AssignReplicasToDirs:                  Unsupported,                                       Controller;
-    ListConfigResources:                   Shard(list_config_resources::start),          Unsupported;
-    DescribeTopicPartitions:               Shard(describe_topic_partitions::start),      Unsupported;
+    ListConfigResources:                   ReadOnly(list_config_resources::serve),       Unsupported;
+    DescribeTopicPartitions:               ReadOnly(describe_topic_partitions::serve),   Unsupported;
     ShareGroupHeartbeat:                   Shard(share::heartbeat),                      Unsupported;
     ShareGroupDescribe:                    Shard(share::describe),                       Unsupported;
     ShareFetch:                            Shard(super::share::fetch),                   Unsupported;

@@ -12,19 +12,22 @@ use crate::api::fetch::stream::{self, Stream};
 use crate::api::fetch::wait::{FetchEntry, FetchWait};
 use crate::api::forward::Forward;
 use crate::api::gather::{Finish, Gather};
+use crate::api::groups::offsets;
 use crate::api::groups::share_offsets::{self, Lookup};
 use crate::api::groups::sliced::{self, Sliced};
 use crate::api::produce;
+use crate::api::read_only::{self, ReadOnlyQueue};
 use crate::api::share::ShareWait;
 use crate::api::telemetry;
-use crate::api::{Cx, Outcome, encode, fetch, forward, init_producer_id};
-use crate::messages::coordinator::DecodedGroups;
+use crate::api::{Cx, Outcome, fetch, forward, init_producer_id};
+use crate::messages::coordinator::{CheckedCommit, DecodedGroups};
 use crate::messages::fetch_session::FetchSession;
 use crate::messages::ids::{PartitionKey, RequestRef, Token};
 use crate::messages::io::IoResult;
 use crate::messages::job::ValidatedBatch;
 use crate::messages::partition::ShardResponse;
 use crate::messages::peer::PeerError;
+use crate::messages::read_only::ReadOnlyResult;
 use crate::messages::request_head::RequestHead;
 use crate::messages::security::SecurityVerdicts;
 use crate::messages::share::ShareResponse;
@@ -35,7 +38,7 @@ use crate::messages::timer::{Timer, Wheel};
 pub enum Wait {
     /// The results of its partitions.
     Gather(Box<Gather>),
-    /// The coordinators of a slice of its groups, or the time for the next slice.
+    /// The coordinators of a slice of its groups, or the step for the next slice.
     Groups(Box<Sliced>),
     /// The coordinators and partition leaders of a DescribeShareGroupOffsets.
     ShareOffsets(Box<Lookup>),
@@ -55,8 +58,10 @@ pub enum Wait {
     Alteration(RequestHead, Box<Alteration>),
     /// A block of producer ids.
     ProducerId(RequestHead),
-    /// The job that encodes its response body.
+    /// The job that encodes its response body, or checks its offsets.
     Body(RequestHead),
+    /// The job of another read-only request; the request body is kept.
+    ReadOnlyQueue(RequestHead, BytesMut),
     /// The job that computes a telemetry subscription; the request body is kept.
     Subscription(RequestHead, BytesMut),
     /// The job that decodes pushed metrics.
@@ -94,6 +99,10 @@ pub enum Wake {
     ProducerIds,
     /// A job has encoded the response body.
     Body(Result<Box<[u8]>, EncodeError>),
+    /// A job has served a read-only request.
+    ReadOnly(Box<ReadOnlyResult>),
+    /// A job has checked an OffsetCommit; `None` if it is malformed.
+    CommitChecked(Option<Box<CheckedCommit>>),
     /// A job has computed the telemetry subscription.
     Subscribed(Box<NewSubscription>),
     /// A job has decoded the pushed metrics.
@@ -115,6 +124,7 @@ impl Wait {
             Self::Stream(stream) => stream.head,
             Self::Share(share) => share.head,
             Self::Forward(forward) => forward.head,
+            Self::ReadOnlyQueue(head, _) => *head,
             Self::Session(head, _) | Self::Subscription(head, _) | Self::Alteration(head, _) => *head,
             Self::ProducerId(head) | Self::Body(head) | Self::Pushed(head) | Self::Window(head, ..) => *head,
         }
@@ -176,7 +186,7 @@ impl Wait {
             (Self::Forward(forward), Wake::Due) => {
                 forward.retry_at.is_some_and(|at| at <= now).then_some(Wake::Due)
             }
-            (Self::Groups(sliced), Wake::Due) => sliced.resume_at.map(|_| Wake::Due),
+            (Self::Groups(sliced), Wake::Due) => sliced.is_deferred.then_some(Wake::Due),
             (_, wake) => Some(wake),
         }
     }
@@ -221,10 +231,11 @@ impl Wait {
                 alter_configs::on_validated(cx, *alteration, *verdicts)
             }
             (Self::ProducerId(_), Wake::ProducerIds) => init_producer_id::resume(cx),
-            (Self::Body(head), Wake::Body(body)) => encode(&mut cx.effects.bytes, head, |out, _| {
-                out.extend_from_slice(&body?);
-                Ok(())
-            }),
+            (Self::Body(_), Wake::Body(Ok(body))) => cx.respond_with_body(body.into_vec()),
+            (Self::Body(head), Wake::Body(Err(error))) => read_only::close_for(error.into(), head),
+            (Self::Body(_), Wake::ReadOnly(result)) => read_only::on_result(cx, *result),
+            (Self::Body(_), Wake::CommitChecked(checked)) => offsets::on_checked(cx, checked.map(|it| *it)),
+            (Self::ReadOnlyQueue(_, body), Wake::Due) => read_only::start_job(cx, body),
             (Self::Subscription(_, body), Wake::Subscribed(found)) => telemetry::subscribed(cx, body, *found),
             (Self::Pushed(_), Wake::Pushed(pushed)) => telemetry::on_pushed(cx, pushed.series),
             // The event is stale.
@@ -244,6 +255,7 @@ const FETCHES_SIZE_MIN: u64 = 64 << 20;
 pub struct Waiting {
     /// The budget for the cold read buffers of Fetch responses.
     pub cold: ColdMemory,
+    pub read_only: ReadOnlyQueue,
     /// Whether a client was ever throttled for lack of memory, which can happen without a quota.
     pub has_throttled: bool,
     /// The fetches that resume at the end of this pass, unless they complete before.
@@ -269,6 +281,7 @@ impl Waiting {
         let allowed = queued_request_bytes_max.max(FETCHES_SIZE_MIN);
         Self {
             cold,
+            read_only: ReadOnlyQueue::default(),
             has_throttled: false,
             woken_fetches: VecDeque::new(),
             absent_size: 0,
@@ -293,7 +306,7 @@ impl Waiting {
             }
             Wait::Window(.., at) => Some(*at).filter(|at| *at != Mono::NEVER),
             Wait::Forward(forward) => forward.retry_at,
-            Wait::Groups(sliced) => sliced.resume_at,
+
             _ => None,
         };
         if let Some(due) = due {

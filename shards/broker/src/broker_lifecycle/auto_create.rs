@@ -87,13 +87,12 @@ impl AutoCreate {
         );
     }
 
-    /// Requests the valid topics that are not in flight, and moves them to the end of `missing`. Without a
-    /// client, the broker acts on its own behalf.
+    /// Requests the valid topics that are not in flight. Without a client, the broker acts on its own behalf.
     pub fn request(
         &mut self,
         node: &mut Node,
         client: Option<&Client>,
-        missing: &mut [&str],
+        missing: &[&str],
         effects: &mut Effects,
     ) {
         let valid = missing.iter().copied().filter(|name| topics::name_error(name).is_none());
@@ -101,8 +100,7 @@ impl AutoCreate {
         if names.is_empty() {
             return;
         }
-        let requested: Set<&str> = names.iter().copied().collect();
-        missing.sort_by_cached_key(|name| requested.contains(name));
+
         let topics = names.into_iter().map(|name| topic(&node.identity.config, name)).collect();
         self.send(node, client, topics, effects);
     }

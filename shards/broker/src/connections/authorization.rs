@@ -6,11 +6,13 @@
 use std::sync::Arc;
 
 use coordinator::topics::TopicFilter;
-use metadata::authorizer::{Action, Authorizer, Decision};
+use metadata::authorizer::{AclIndex, Action, Authorizer, Decision};
 use protocol::enums::{AclOperation, ResourceType};
 
 use crate::messages::client::{ANONYMOUS, Client};
-use crate::node::audit::Logged;
+use crate::node::audit::{Audit, Logged};
+use crate::node::loggers::Loggers;
+use crate::node::snapshot::Snapshot;
 use crate::node::{Node, TopicEntry};
 
 /// The name of the cluster resource.
@@ -18,11 +20,70 @@ const CLUSTER: &str = "kafka-cluster";
 /// The most topics that a connection caches. Further ones are checked on every request.
 const WRITABLE_TOPICS_COUNT_MAX: usize = 896;
 
+/// What a check reads, and where it is audited: a node, or a snapshot of one.
+pub trait Authority {
+    fn authorizer(&self) -> Option<&Authorizer>;
+    /// `None` until they are loaded.
+    fn acls(&self) -> Option<&AclIndex>;
+    fn audit(&self) -> &Audit;
+    fn loggers(&self) -> &Loggers;
+}
+
+impl Authority for Node {
+    #[inline]
+    fn authorizer(&self) -> Option<&Authorizer> {
+        self.identity.config.authorizer.as_ref()
+    }
+
+    fn acls(&self) -> Option<&AclIndex> {
+        self.are_acls_loaded.then_some(&self.image.acl_index)
+    }
+
+    fn audit(&self) -> &Audit {
+        &self.audit
+    }
+
+    fn loggers(&self) -> &Loggers {
+        &self.loggers
+    }
+}
+
+impl Authority for Snapshot {
+    #[inline]
+    fn authorizer(&self) -> Option<&Authorizer> {
+        self.identity.config.authorizer.as_ref()
+    }
+
+    fn acls(&self) -> Option<&AclIndex> {
+        self.are_acls_loaded.then_some(&self.image.acl_index)
+    }
+
+    fn audit(&self) -> &Audit {
+        &self.audit
+    }
+
+    fn loggers(&self) -> &Loggers {
+        &self.loggers
+    }
+}
+
 impl Client {
+    /// A copy for a job, without the state that belongs to the connection.
+    #[must_use]
+    pub fn detached(&self) -> Self {
+        Self { window: None, usage: None, transaction: None, ..self.clone() }
+    }
+
     /// Whether the client is authorized for the operation on the named resource.
     #[must_use]
     #[inline]
-    pub fn allows(&self, node: &Node, operation: AclOperation, resource: ResourceType, name: &str) -> bool {
+    pub fn allows(
+        &self,
+        node: &impl Authority,
+        operation: AclOperation,
+        resource: ResourceType,
+        name: &str,
+    ) -> bool {
         self.check(node, operation, resource, name, Logged::Both)
     }
 
@@ -30,7 +91,7 @@ impl Client {
     #[must_use]
     pub fn allows_quietly(
         &self,
-        node: &Node,
+        node: &impl Authority,
         operation: AclOperation,
         resource: ResourceType,
         name: &str,
@@ -40,13 +101,13 @@ impl Client {
 
     /// Whether the client is authorized for the operation on the cluster.
     #[must_use]
-    pub fn allows_cluster(&self, node: &Node, operation: AclOperation) -> bool {
+    pub fn allows_cluster(&self, node: &impl Authority, operation: AclOperation) -> bool {
         self.allows(node, operation, ResourceType::Cluster, CLUSTER)
     }
 
     /// See [`Self::allows_quietly`].
     #[must_use]
-    pub fn allows_cluster_quietly(&self, node: &Node, operation: AclOperation) -> bool {
+    pub fn allows_cluster_quietly(&self, node: &impl Authority, operation: AclOperation) -> bool {
         self.allows_quietly(node, operation, ResourceType::Cluster, CLUSTER)
     }
 
@@ -76,9 +137,8 @@ impl Client {
     /// Whether the client is denied everything because the ACLs are not loaded yet. Kafka's
     /// `AuthorizerNotReadyException` has no error code of its own, so the response is UNKNOWN_SERVER_ERROR.
     #[must_use]
-    pub fn is_too_early(&self, node: &Node) -> bool {
-        let authorizer = node.identity.config.authorizer.as_ref();
-        !node.are_acls_loaded && authorizer.is_some_and(|it| !it.is_super_user(&self.principal))
+    pub fn is_too_early(&self, node: &impl Authority) -> bool {
+        node.acls().is_none() && node.authorizer().is_some_and(|it| !it.is_super_user(&self.principal))
     }
 
     /// A snapshot of the client's Describe rights on topics, for use in a job; `None` without an authorizer.
@@ -110,7 +170,7 @@ impl Client {
 
     /// The authorized operations on the cluster as a bit field; 0 if the client lacks Describe.
     #[must_use]
-    pub fn cluster_operations(&self, node: &Node) -> i32 {
+    pub fn cluster_operations(&self, node: &impl Authority) -> i32 {
         match self.allows_cluster_quietly(node, AclOperation::Describe) {
             true => self.operations(node, ResourceType::Cluster, CLUSTER),
             false => 0,
@@ -119,7 +179,7 @@ impl Client {
 
     /// The authorized operations on the named resource as a bit field.
     #[must_use]
-    pub fn operations(&self, node: &Node, resource: ResourceType, name: &str) -> i32 {
+    pub fn operations(&self, node: &impl Authority, resource: ResourceType, name: &str) -> i32 {
         let all = metadata::access::operations_of(resource).iter();
         let allowed = all.filter(|operation| self.check(node, **operation, resource, name, Logged::Neither));
         allowed.fold(0, |bits, operation| bits | 1 << operation.code())
@@ -144,13 +204,13 @@ impl Client {
     #[inline]
     fn check(
         &self,
-        node: &Node,
+        node: &impl Authority,
         operation: AclOperation,
         resource: ResourceType,
         name: &str,
         logged: Logged,
     ) -> bool {
-        match &node.identity.config.authorizer {
+        match node.authorizer() {
             None => true,
             Some(authorizer) => self.decide(node, authorizer, (operation, resource, name), logged),
         }
@@ -159,7 +219,7 @@ impl Client {
     #[inline(never)]
     fn decide(
         &self,
-        node: &Node,
+        node: &impl Authority,
         authorizer: &Authorizer,
         (operation, resource, name): (AclOperation, ResourceType, &str),
         logged: Logged,
@@ -172,15 +232,21 @@ impl Client {
         Action { principal: &self.principal, address: self.address.ip(), operation, resource, name }
     }
 
-    fn audit(&self, node: &Node, action: &Action<'_>, decision: Decision<'_>, logged: Logged) -> bool {
+    fn audit(
+        &self,
+        node: &impl Authority,
+        action: &Action<'_>,
+        decision: Decision<'_>,
+        logged: Logged,
+    ) -> bool {
         let is_allowed = decision.is_allowed();
-        node.audit.count(is_allowed);
+        node.audit().count(is_allowed);
         let is_logged = match is_allowed {
-            true => logged != Logged::Neither && node.loggers.logs_grants(),
+            true => logged != Logged::Neither && node.loggers().logs_grants(),
             false => logged == Logged::Both,
         };
         if is_logged {
-            node.audit.record(action, decision, self.request);
+            node.audit().record(action, decision, self.request);
         }
         is_allowed
     }

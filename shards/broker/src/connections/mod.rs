@@ -29,7 +29,7 @@
 //! A connection is removed once the event loop has closed it and all its started requests are complete.
 
 pub mod auth;
-mod authorization;
+pub mod authorization;
 pub mod client;
 pub mod close;
 pub(crate) mod moves;
@@ -41,7 +41,7 @@ use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
 use std::sync::Arc;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use protocol::{Map, Mono};
 
 use crate::connections::reply::FileRange;
@@ -505,6 +505,33 @@ impl Connections {
         if let Some(started) = connection.started.front_mut() {
             started.trace.response_size = size;
         }
+        self.timing.finish(conn, connection, Mono::NEVER);
+        connection.end_first();
+        connection.maybe_close(conn, effects);
+        !connection.waiting.is_empty()
+    }
+
+    /// Like [`Self::respond`], for a header at `from` and a body in a buffer of its own. The request must be
+    /// the only one in flight on its connection.
+    pub fn respond_with_body(
+        &mut self,
+        request: RequestRef,
+        from: usize,
+        body: Bytes,
+        effects: &mut Effects,
+    ) -> bool {
+        let conn = request.conn;
+        let Some(connection) = self.connections.get_mut(&conn) else {
+            effects.bytes.truncate(from);
+            return false;
+        };
+        debug_assert!(connection.started.len() == 1 && connection.first_sequence == request.sequence);
+        if let Some(started) = connection.started.front_mut() {
+            started.trace.response_size = (effects.bytes.len() - from + body.len()) as u32;
+        }
+        connection.send_since(conn, from, effects);
+        connection.unsent += body.len();
+        effects.push(Effect::SendBytes { conn, bytes: body });
         self.timing.finish(conn, connection, Mono::NEVER);
         connection.end_first();
         connection.maybe_close(conn, effects);

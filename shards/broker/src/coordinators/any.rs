@@ -144,16 +144,6 @@ impl AnyCoordinator {
         }
     }
 
-    /// The number of groups, transactional ids or share-partitions.
-    #[must_use]
-    pub fn held_count(&self) -> usize {
-        match self {
-            Self::Groups(groups) => groups.held_count(),
-            Self::Transactions(transactions) => transactions.held_count(),
-            Self::Share(states) => states.held_count(),
-        }
-    }
-
     /// Applies a log record during loading, without producing output.
     pub fn replay(&mut self, entry: ReplayEntry) {
         use ReplayEntry::{EndTransaction, Record, Transactional};
@@ -289,18 +279,14 @@ impl AnyCoordinator {
         }
     }
 
-    /// Runs a slice of the work that is due. Returns whether another slice may run in this turn.
-    pub fn tick(&mut self, context: Context<'_>, out: &mut Outputs) -> bool {
+    /// Runs one step of the work that is due.
+    pub fn tick(&mut self, context: Context<'_>, out: &mut Outputs) {
         match self {
             Self::Groups(groups) => context.of_groups(|world| groups.tick(world, &mut out.groups)),
             Self::Transactions(transactions) => {
                 context.of_transactions(|world| transactions.tick(world, &mut out.transactions));
-                false
             }
-            Self::Share(states) => {
-                context.of_share_state(|world| states.tick(world, &mut out.share_state));
-                false
-            }
+            Self::Share(states) => context.of_share_state(|world| states.tick(world, &mut out.share_state)),
         }
     }
 

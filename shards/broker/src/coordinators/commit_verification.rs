@@ -72,7 +72,7 @@ impl Coordinators {
             .with("client.id", &incoming.client.id)
             .with("client.host", &incoming.client.host);
         if let Some(State::Serving(served)) = self.hosts.get_mut(&key).map(|host| &mut host.state) {
-            served.act(turn, &self.view, |_, _, out| out.groups.push(event.into()));
+            served.act(turn, &self.view, move |_, _, out| out.groups.push(event.into()));
             self.settle(turn, key);
         }
     }

@@ -89,16 +89,18 @@ impl Journal {
 
     /// Adds a write. A write that is too large for a batch is rejected entirely.
     pub fn write(&mut self, now: Timestamp, write: &Write<impl LogRecord>) -> Result<(), ErrorCode> {
-        let mut records = Vec::with_capacity(write.records.len());
-        let mut size = 0;
+        let count = write.records.len();
+        let mut keys = Vec::with_capacity(count * KEY_SIZE_USUAL);
+        let mut values = Vec::with_capacity(count * VALUE_SIZE_USUAL);
+        let mut records = Vec::with_capacity(count);
         for record in &write.records {
-            let mut key = Vec::with_capacity(KEY_SIZE_USUAL);
-            let mut value = Vec::with_capacity(VALUE_SIZE_USUAL);
+            let key_from = keys.len();
+            let value_from = values.len();
             let has_value =
-                record.encode_to(&mut key, &mut value).map_err(|_| ErrorCode::UnknownServerError)?;
-            size += key.len() + value.len() + RECORD_OVERHEAD;
-            records.push((key, has_value.then_some(value)));
+                record.encode_to(&mut keys, &mut values).map_err(|_| ErrorCode::UnknownServerError)?;
+            records.push((key_from..keys.len(), has_value.then_some(value_from..values.len())));
         }
+        let size = keys.len() + values.len() + count * RECORD_OVERHEAD;
         let id = write.id;
         let kind = write.kind;
         assert!(id > self.newest, "writes are numbered upwards");
@@ -132,8 +134,8 @@ impl Journal {
             Batch { first: id, last: id, kind, body }
         });
         let is_alone = batch.body.is_empty();
-        for (key, value) in &records {
-            batch.body.append(now, Some(key), value.as_deref(), []);
+        for (key, value) in records {
+            batch.body.append(now, Some(&keys[key]), value.map(|value| &values[value]), []);
         }
         batch.last = id;
         if is_alone && batch.body.size() > self.limits.batch_size_max {

@@ -94,10 +94,10 @@ impl Load {
         is_due
     }
 
-    /// Whether to read the next chunk: none is in flight, and at most one slice is left to replay.
+    /// Whether to read the next chunk: none is in flight, and few records are left to replay.
     #[must_use]
-    pub fn wants_more(&self, slice_count: usize) -> bool {
-        !self.is_busy && self.next < self.end && self.entries.len() <= slice_count
+    pub fn wants_more(&self) -> bool {
+        !self.is_busy && self.next < self.end && self.entries.len() <= READ_AHEAD_COUNT
     }
 
     /// Whether the whole log is replayed.
@@ -116,6 +116,9 @@ impl Load {
         !self.entries.is_empty()
     }
 }
+
+/// A job reads the next chunk in about the time that so many records take to replay.
+const READ_AHEAD_COUNT: usize = 1_500;
 
 /// A range of the log to read and decode.
 pub struct Chunk {

@@ -27,6 +27,8 @@ mod served;
 pub mod transaction_errors;
 mod world;
 
+use std::sync::Arc;
+
 use coordinator::messages::{Client, Kind};
 use coordinator::share_state::SharePartitionKey;
 use coordinator::topics::Topic;
@@ -69,6 +71,8 @@ pub const SHARE_STATE_TOPIC: &str = "__share_group_state";
 const ADD_PARTITIONS_VERSION: i16 = 5;
 /// The back-off after a failed log read.
 const RETRY_MS: i64 = 100;
+/// The timer of a coordinator that is among the node's steps.
+const NEXT_STEP: Mono = Mono(0);
 
 const GROWN: &str = "partitions were added to a coordinator topic; they stay unused until this broker restarts, and then most \
                      groups or transactional ids map to a partition that does not hold their state";
@@ -270,12 +274,12 @@ impl Coordinators {
             }
         }
         if !deleted.is_empty() {
-            self.on_topics_deleted(turn, &deleted);
+            self.on_topics_deleted(turn, &deleted.into());
         }
     }
 
     /// Removes the committed offsets of deleted topics.
-    fn on_topics_deleted(&mut self, turn: &mut Turn<'_>, topics: &[Topic]) {
+    fn on_topics_deleted(&mut self, turn: &mut Turn<'_>, topics: &Arc<[Topic]>) {
         let mut keys: Vec<PartitionKey> = self.hosts.keys().copied().collect();
         keys.sort_unstable();
         for key in keys {
@@ -284,8 +288,9 @@ impl Coordinators {
                 State::Unloaded => {}
                 State::Loading(load) => load.deleted.extend_from_slice(topics),
                 State::Serving(served) => {
-                    served.act(turn, &self.view, |coordinator, context, out| {
-                        coordinator.on_topics_deleted(context, topics, out);
+                    let topics = Arc::clone(topics);
+                    served.act(turn, &self.view, move |coordinator, context, out| {
+                        coordinator.on_topics_deleted(context, &topics, out);
                     });
                     self.settle(turn, key);
                 }
@@ -358,6 +363,10 @@ impl Coordinators {
         key: PartitionKey,
         incoming: CoordinatorRequest,
     ) {
+        // The checks below hold only for a request that is handled at once.
+        if let Some(served) = self.served(key).filter(|served| served.is_busy()) {
+            return served.queue(requester, incoming);
+        }
         let AnyRequest::Group(request) = &incoming.request else { return };
         // Validate before writing: a rejected append also rolls back the later writes of other clients.
         let validation_error = match request {
@@ -393,6 +402,13 @@ impl Coordinators {
         self.dispatch(turn, requester, key, incoming);
     }
 
+    fn served(&mut self, key: PartitionKey) -> Option<&mut Served> {
+        match &mut self.hosts.get_mut(&key)?.state {
+            State::Serving(served) => Some(served),
+            State::Unloaded | State::Loading(_) => None,
+        }
+    }
+
     fn is_serving(&self, key: PartitionKey) -> bool {
         matches!(self.hosts.get(&key), Some(Host { state: State::Serving(_), .. }))
     }
@@ -409,6 +425,8 @@ impl Coordinators {
         incoming: CoordinatorRequest,
     ) {
         let code = match self.hosts.get_mut(&key).map(|host| &mut host.state) {
+            // A queued commit is verified again, since a marker may be ahead of it.
+            Some(State::Serving(served)) if served.is_busy() => return served.queue(requester, incoming),
             Some(State::Serving(served)) => {
                 if let AnyRequest::Transaction(request) = &incoming.request
                     && served.awaits_id(turn, &self.view, Some(request))
@@ -520,9 +538,13 @@ impl Coordinators {
     /// Unloads the coordinator of a partition that this broker no longer leads.
     fn stop(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
-        if let State::Serving(served) = std::mem::replace(&mut host.state, State::Unloaded) {
-            self.subscriptions.remove(&served.token());
-            served.stop(turn);
+        match std::mem::replace(&mut host.state, State::Unloaded) {
+            State::Unloaded => {}
+            State::Loading(load) => turn.effects.free(load),
+            State::Serving(served) => {
+                self.subscriptions.remove(&served.token());
+                served.stop(turn);
+            }
         }
         self.fail_unverified(turn, key);
         self.arm(turn, key, Mono::NEVER);
@@ -543,14 +565,13 @@ impl Coordinators {
             }
             load.next = next;
         }
-        let slice_count = turn.node.identity.slices.load_records_count;
-        if load.wants_more(slice_count) {
+        if load.wants_more() {
             let request = fetch(load.next, load.epoch);
             self.read(turn, key, PartitionRequest::Fetch(request));
         }
         let Some(host) = self.hosts.get_mut(&key) else { return };
         let State::Loading(load) = &mut host.state else { return };
-        if load.replay_slice(slice_count) {
+        if load.replay_slice(turn.node.identity.slices.step_count) {
             turn.node.metrics.deferred.load_slices += 1;
             self.arm(turn, key, turn.now.mono);
         } else if load.is_done() {
@@ -675,9 +696,9 @@ impl Coordinators {
         self.subscriptions.insert(token, key);
         let identity = (key, host.generation, token);
         let mut served = Box::new(Served::new(identity, epoch, coordinator, journal, timeout_ms));
-        served.act(turn, &self.view, |coordinator, context, out| coordinator.loaded(context, end, out));
+        served.act(turn, &self.view, move |coordinator, context, out| coordinator.loaded(context, end, out));
         if !deleted.is_empty() {
-            served.act(turn, &self.view, |coordinator, context, out| {
+            served.act(turn, &self.view, move |coordinator, context, out| {
                 coordinator.on_topics_deleted(context, &deleted, out);
             });
         }
@@ -692,7 +713,7 @@ impl Coordinators {
             return;
         };
         if let State::Serving(served) = &mut host.state {
-            served.act(turn, &self.view, |coordinator, context, out| {
+            served.act(turn, &self.view, move |coordinator, context, out| {
                 coordinator.computed(context, computed, out)
             });
             self.settle(turn, key);
@@ -704,6 +725,7 @@ impl Coordinators {
         host.timer = Mono::NEVER;
         if let State::Serving(served) = &mut host.state {
             served.tick(turn, &self.view);
+            self.resume_queued(turn, key);
         }
         self.load(turn, key);
         self.settle(turn, key);
@@ -737,18 +759,21 @@ impl Coordinators {
         if served.may_append(turn.now.mono) && !std::mem::replace(&mut served.is_dirty, true) {
             self.dirty.push(key);
         }
-        let deadline = if served.is_dirty { Mono::NEVER } else { served.deadline() };
+        let deadline = served.deadline();
         self.arm(turn, key, deadline);
     }
 
-    /// Sets the timer of a coordinator; `NEVER` stops it.
+    /// Sets the timer of a coordinator; `NEVER` stops it. Work that is due continues in the next step.
     fn arm(&mut self, turn: &mut Turn<'_>, key: PartitionKey, at: Mono) {
+        let at = if at <= turn.now.mono { NEXT_STEP } else { at };
         let Some(host) = self.hosts.get_mut(&key).filter(|host| host.timer != at) else { return };
-        if host.timer != Mono::NEVER {
+        if !matches!(host.timer, Mono::NEVER | NEXT_STEP) {
             turn.node.timers.remove(host.timer, &Timer::Coordinator(key));
         }
-        if at != Mono::NEVER {
-            turn.node.timers.insert(at, Timer::Coordinator(key));
+        match at {
+            Mono::NEVER => {}
+            NEXT_STEP => turn.node.steps.push_back(Timer::Coordinator(key)),
+            at => turn.node.timers.insert(at, Timer::Coordinator(key)),
         }
         host.timer = at;
     }

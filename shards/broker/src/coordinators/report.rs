@@ -1,4 +1,6 @@
 //! Counts of groups and coordinators, and the offsets of groups, for the metrics.
+//!
+//! A slice ends before a coordinator that a job has borrowed, so the next one asks for it again.
 
 use std::ops::Bound;
 
@@ -36,9 +38,12 @@ impl Coordinators {
         let start = Cursor::default();
         for key in keys {
             let State::Serving(served) = &self.hosts[&key].state else { continue };
-            let AnyCoordinator::Groups(groups) = served.coordinator() else { continue };
             let cursor =
                 from.as_ref().filter(|(first, _)| *first == key).map_or(&start, |(_, cursor)| cursor);
+            let Some(coordinator) = served.coordinator() else {
+                return Report::Positions { slice, next: Some((key, cursor.clone())) };
+            };
+            let AnyCoordinator::Groups(groups) = coordinator else { continue };
             if let Some(next) = groups.positions(cursor, &mut budget, &mut slice) {
                 return Report::Positions { slice, next: Some((key, next)) };
             }
@@ -64,7 +69,10 @@ impl Coordinators {
         let mut budget = coordinator::GROUPS_SLICE;
         for key in keys.into_iter().filter(is_remaining) {
             let State::Serving(served) = &self.hosts[&key].state else { continue };
-            let AnyCoordinator::Groups(groups) = served.coordinator() else { continue };
+            let Some(coordinator) = served.coordinator() else {
+                return Report::Groups { rows, offsets, next: Some((key, after)) };
+            };
+            let AnyCoordinator::Groups(groups) = coordinator else { continue };
             let counted = groups.count(after.take(), &mut budget, |kind, state, committed| {
                 offsets += committed as u64;
                 match rows.iter_mut().find(|row| (row.kind, row.state) == (kind, state)) {

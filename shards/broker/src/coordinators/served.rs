@@ -5,6 +5,8 @@
 //! If an append fails or is lost, the coordinator rolls back and the dependent requests are rejected. Appends
 //! then back off, so that a full disk is not retried in a loop. A producer error causes no back-off.
 
+mod lending;
+
 use std::collections::VecDeque;
 
 use coordinator::log::LogEvent;
@@ -22,13 +24,14 @@ use super::markers::PendingMarker;
 use super::markers::queue::MarkerQueue;
 use super::remote::Remote;
 use super::world::View;
-use super::{group_errors, internal_requester, persister, transaction_errors};
+use super::{Coordinators, group_errors, internal_requester, persister, transaction_errors};
 use crate::messages::coordinator::{AnyRequest, ComputedWork, CoordinatorRequest};
 use crate::messages::ids::{PartitionKey, Requester, Token};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::turn::Turn;
+use lending::Place;
 
 /// The back-off after a failed write.
 const RETRY_MS: i64 = 100;
@@ -59,7 +62,12 @@ pub struct Served {
     pub journal: Journal,
     /// Whether the coordinator is in `Coordinators::dirty`.
     pub is_dirty: bool,
-    coordinator: AnyCoordinator,
+    kind: CoordinatorKind,
+    place: Place,
+    /// The requests that wait behind a large one, in arrival order.
+    queued: VecDeque<(Requester, CoordinatorRequest)>,
+    /// When a large request among `queued` may start.
+    resume_at: Mono,
     /// Identifies the coordinator in its outgoing requests.
     token: Token,
     pub markers: MarkerQueue,
@@ -71,6 +79,8 @@ pub struct Served {
     next: u64,
     /// Responses that wait only for their [`PendingRequest::not_before`].
     early: VecDeque<(Mono, Requester, AnyResponse)>,
+    /// Responses that wait only for a step, since one event has released many.
+    released: VecDeque<(Requester, AnyResponse)>,
     /// Appends back off until this time.
     retry_at: Mono,
     /// How long a response waits for its write.
@@ -78,8 +88,13 @@ pub struct Served {
 }
 
 impl Served {
-    pub fn coordinator(&self) -> &AnyCoordinator {
-        &self.coordinator
+    /// `None` while a job has borrowed it.
+    #[must_use]
+    pub fn coordinator(&self) -> Option<&AnyCoordinator> {
+        match &self.place {
+            Place::Shard(coordinator) => Some(coordinator),
+            Place::Job(_) => None,
+        }
     }
 
     #[must_use]
@@ -96,7 +111,11 @@ impl Served {
             epoch,
             journal,
             is_dirty: false,
-            coordinator,
+            kind: coordinator.kind(),
+            place: Place::Shard(coordinator),
+            queued: VecDeque::new(),
+            resume_at: Mono(0),
+            released: VecDeque::new(),
             token,
             markers: MarkerQueue::default(),
             share_requests: Map::default(),
@@ -156,9 +175,12 @@ impl Served {
                 not_before,
             },
         );
-        self.act(turn, view, |coordinator, context, out| {
-            coordinator.request(context, number, &client, request, out);
-        });
+        match (self.is_large(turn.node, &request), request) {
+            (true, AnyRequest::Group(request)) => self.lend(turn, view, number, client, request),
+            (_, request) => self.act(turn, view, move |coordinator, context, out| {
+                coordinator.request(context, number, &client, request, out);
+            }),
+        }
     }
 
     /// Reserves a producer id if the transaction coordinator may need one for the request or, with `None`,
@@ -169,7 +191,7 @@ impl Served {
         view: &View,
         request: Option<&transactions::Request>,
     ) -> bool {
-        let AnyCoordinator::Transactions(transactions) = &self.coordinator else { return false };
+        let Some(AnyCoordinator::Transactions(transactions)) = self.coordinator() else { return false };
         if view.fresh_producer_id.get().is_some() || !transactions.needs_producer_id(request) {
             return false;
         }
@@ -183,22 +205,26 @@ impl Served {
         &mut self,
         turn: &mut Turn<'_>,
         view: &View,
-        act: impl FnOnce(&mut AnyCoordinator, Context<'_>, &mut Outputs),
+        act: impl FnOnce(&mut AnyCoordinator, Context<'_>, &mut Outputs) + Send + 'static,
     ) {
+        let coordinator = match &mut self.place {
+            Place::Shard(coordinator) => coordinator,
+            Place::Job(loan) => return loan.events.push(Box::new(act)),
+        };
         let context = Context { now: turn.now, view };
         let mut out = Outputs::default();
-        act(&mut self.coordinator, context, &mut out);
-        if let AnyCoordinator::Groups(groups) = &mut self.coordinator {
+        act(coordinator, context, &mut out);
+        if let AnyCoordinator::Groups(groups) = coordinator {
             groups.collect_rebalances(&mut turn.node.metrics.rebalances);
         }
         self.apply_all_outputs(turn, context, out);
     }
 
     fn apply_all_outputs(&mut self, turn: &mut Turn<'_>, context: Context<'_>, mut out: Outputs) {
-        while let Some((rejected, code)) = match self.coordinator.kind() {
-            CoordinatorKind::Group => self.apply_outputs(turn, &mut out.groups),
-            CoordinatorKind::Transaction => self.apply_outputs(turn, &mut out.transactions),
-            CoordinatorKind::Share => self.apply_outputs(turn, &mut out.share_state),
+        while let Some((rejected, code)) = match self.kind {
+            CoordinatorKind::Group => self.apply_outputs(turn, &mut out.groups, None),
+            CoordinatorKind::Transaction => self.apply_outputs(turn, &mut out.transactions, None),
+            CoordinatorKind::Share => self.apply_outputs(turn, &mut out.share_state, None),
         } {
             self.roll_back_coordinator(turn, context, rejected, code, &mut out);
         }
@@ -214,7 +240,12 @@ impl Served {
         code: ErrorCode,
         out: &mut Outputs,
     ) {
-        for number in self.coordinator.on_rollback(context, from, out) {
+        let dependents = match &mut self.place {
+            Place::Shard(coordinator) => coordinator.on_rollback(context, from, out),
+            // No write is added during a loan, so a later rollback reaches further back.
+            Place::Job(loan) => return loan.rolled_back = Some((from, code)),
+        };
+        for number in dependents {
             if let Some(response) =
                 self.requests.get_mut(&number).and_then(|requests| requests.rejection.take())
             {
@@ -225,14 +256,14 @@ impl Served {
 
     /// The fields that name this coordinator's partition, and the error of a write.
     fn with_partition(&self, event: LogEvent, code: ErrorCode) -> LogEvent {
-        let topic = self.coordinator.kind().topic();
+        let topic = self.kind.topic();
         event.with("partition", format_args!("{topic}-{}", self.key.partition.0)).with("error", code.name())
     }
 
     /// Sends the markers that are ready.
     pub fn send_markers(&mut self, turn: &mut Turn<'_>, view: &View, remote: &mut Remote) {
         while let Some(number) = self.markers.send(turn.node, remote, turn.now.mono, self.token, self.epoch) {
-            self.act(turn, view, |coordinator, context, out| {
+            self.act(turn, view, move |coordinator, context, out| {
                 coordinator.on_marker_written(context, number, out)
             });
         }
@@ -241,7 +272,7 @@ impl Served {
     /// Handles a partition's response to a marker.
     pub fn on_marker_response(&mut self, turn: &mut Turn<'_>, view: &View, row: u32, code: ErrorCode) {
         if let Some(number) = self.markers.on_response(row, code, turn.now.mono) {
-            self.act(turn, view, |coordinator, context, out| {
+            self.act(turn, view, move |coordinator, context, out| {
                 coordinator.on_marker_written(context, number, out)
             });
         }
@@ -256,26 +287,32 @@ impl Served {
         response: share_state::Response,
     ) {
         if let Some(number) = self.share_requests.remove(&row) {
-            self.act(turn, view, |coordinator, context, out| {
+            self.act(turn, view, move |coordinator, context, out| {
                 coordinator.on_share_state(context, number, response, out)
             });
         }
     }
 
     /// Drains `out`. If a write is too large for a batch, rejects it and all later outputs, and returns its
-    /// id and error.
-    fn apply_outputs<R: LogRecord, A: Into<AnyResponse>>(
+    /// id and error. With `rejected`, all outputs depend on a write that is rejected already.
+    fn apply_outputs<R: LogRecord + Send + 'static, A: Into<AnyResponse>>(
         &mut self,
         turn: &mut Turn<'_>,
         out: &mut Vec<Output<R, A>>,
+        mut rejected: Option<(WriteId, ErrorCode)>,
     ) -> Option<(WriteId, ErrorCode)> {
         let deadline = turn.now.mono.after_ms(self.commit_timeout_ms);
-        let mut rejected: Option<(WriteId, ErrorCode)> = None;
+
         for output in out.drain(..) {
             match (output, rejected) {
                 (Output::Write(write), None) => {
                     let taken = self.journal.write(turn.now.wall, &write);
-                    let Err(code) = taken else { continue };
+                    let Err(code) = taken else {
+                        if write.records.len() > turn.node.identity.slices.inline_entries_count {
+                            turn.effects.free(write);
+                        }
+                        continue;
+                    };
                     rejected = Some((write.id, group_errors::from_append_error(code)));
                     let event =
                         LogEvent::warn("coordinator records do not fit in a batch; rejecting the change")
@@ -372,6 +409,10 @@ impl Served {
         if turn.now.mono < not_before {
             return self.early.push_back((not_before, requester, response));
         }
+        // The outbox holds what this event has sent so far.
+        if !self.released.is_empty() || turn.node.outbox.len() >= turn.node.identity.slices.step_count {
+            return self.released.push_back((requester, response));
+        }
         send(turn, requester, response);
     }
 
@@ -424,13 +465,20 @@ impl Served {
     /// Releases the actions and responses whose writes are below the new high watermark.
     pub fn committed(&mut self, turn: &mut Turn<'_>, upto: Offset) {
         if let Some(last) = self.journal.committed(upto) {
-            self.coordinator.committed(last, upto);
+            self.commit_in_coordinator(last, upto);
         }
         while let Some(action) = self.journal.due_action() {
             self.perform(turn, action);
         }
         while let Some((number, response)) = self.journal.due() {
             self.respond(turn, number, response);
+        }
+    }
+
+    fn commit_in_coordinator(&mut self, last: WriteId, upto: Offset) {
+        match &mut self.place {
+            Place::Shard(coordinator) => coordinator.committed(last, upto),
+            Place::Job(loan) => loan.committed = Some((last, upto)),
         }
     }
 
@@ -462,7 +510,7 @@ impl Served {
         self.apply_all_outputs(turn, context, out);
     }
 
-    /// Handles the timers that have expired.
+    /// Runs one step of the work that is due.
     pub fn tick(&mut self, turn: &mut Turn<'_>, view: &View) {
         self.event_log.maybe_end_window(turn.now.mono, turn.effects);
         self.send_early(turn, turn.now.mono);
@@ -470,33 +518,43 @@ impl Served {
             let code = group_errors::from_append_error(ErrorCode::RequestTimedOut);
             self.reject(turn, number, response, code);
         }
-        for _ in 0..turn.node.identity.slices.timer_groups_count {
-            let mut has_more = false;
-            if self.coordinator.deadline() <= turn.now.mono {
-                // If no producer id is available yet, the next timeout check gets one.
-                self.awaits_id(turn, view, None);
-                self.act(turn, view, |coordinator, context, out| has_more = coordinator.tick(context, out));
-            }
-            if !has_more {
-                break;
-            }
+        let count = self.released.len().min(turn.node.identity.slices.step_count);
+        for (requester, response) in self.released.drain(..count) {
+            send(turn, requester, response);
+        }
+        if self.coordinator_deadline() <= turn.now.mono {
+            // If no producer id is available yet, the next timeout check gets one.
+            self.awaits_id(turn, view, None);
+            self.act(turn, view, AnyCoordinator::tick);
         }
         turn.node.metrics.deferred.maintenance_slices +=
-            u64::from(self.coordinator.deadline() <= turn.now.mono);
+            u64::from(self.coordinator_deadline() <= turn.now.mono);
     }
 
-    /// When the next timer expires.
+    fn coordinator_deadline(&self) -> Mono {
+        self.coordinator().map_or(Mono::NEVER, AnyCoordinator::deadline)
+    }
+
+    /// When [`Self::tick`] has work next.
     #[must_use]
     pub fn deadline(&self) -> Mono {
-        let append = if self.journal.has_ready() { self.retry_at } else { Mono::NEVER };
+        if !self.released.is_empty() {
+            return Mono(0);
+        }
+        // The end of the pass appends the batches of a dirty coordinator.
+        let append = if self.journal.has_ready() && !self.is_dirty { self.retry_at } else { Mono::NEVER };
         let host = self.journal.deadline().min(self.markers.deadline()).min(self.event_log.deadline());
         let early = self.early.front().map_or(Mono::NEVER, |(at, ..)| *at);
-        self.coordinator.deadline().min(host).min(append).min(early)
+        self.coordinator_deadline().min(self.queue_deadline()).min(host).min(append).min(early)
     }
 
     /// Rejects all pending requests with NOT_COORDINATOR.
     pub fn stop(mut self, turn: &mut Turn<'_>) {
         self.event_log.end_window(turn.effects);
+        if let Place::Job(loan) = &self.place {
+            // The job returns with this request's rejection.
+            self.requests.remove(&loan.number);
+        }
         while let Some((_, number, response)) = self.journal.pop_rolled_back(WriteId(0)) {
             self.reject(turn, number, response, ErrorCode::NotCoordinator);
         }
@@ -510,6 +568,11 @@ impl Served {
             }
         }
         self.send_early(turn, Mono::NEVER);
+        self.released.into_iter().for_each(|(requester, response)| send(turn, requester, response));
+        for (requester, incoming) in self.queued {
+            Coordinators::reject(turn, requester, &incoming, ErrorCode::NotCoordinator);
+        }
+        turn.effects.free(self.place);
     }
 }
 

@@ -22,7 +22,8 @@ use crate::messages::mesh::MetadataUpdate;
 use crate::node::Node;
 use crate::node::retention_hold::RetentionHold;
 
-/// A view of the latest metadata.
+/// A view of the latest metadata. A job that borrows a coordinator gets a copy.
+#[derive(Clone)]
 pub struct View {
     image: Arc<Image>,
     layers: Arc<Layers>,
@@ -35,7 +36,7 @@ pub struct View {
     pub fresh_producer_id: Cell<Option<ProducerId>>,
     /// The offset in the metadata log at which topics, partitions or brokers have changed last.
     version: u64,
-    changes: TopicChanges,
+    changes: Arc<TopicChanges>,
     retention_hold: RetentionHold,
 }
 
@@ -51,7 +52,7 @@ impl View {
             share_state: of_share_state(node),
             fresh_producer_id: Cell::new(None),
             version: 0,
-            changes: TopicChanges::default(),
+            changes: Arc::default(),
             retention_hold: node.identity.shared.retention_hold.clone(),
         }
     }
@@ -75,12 +76,12 @@ impl View {
     /// changes matter only because of their racks.
     fn record_changes(&mut self, published: &MetadataUpdate) {
         if published.delta.topics.iter().any(|topic| topic.kind != TopicChange::Changed) {
-            self.changes.names_version = self.version;
+            Arc::make_mut(&mut self.changes).names_version = self.version;
         }
         for broker in &published.delta.brokers {
             let [old, new] = [&broker.before, &broker.after].map(|it| it.as_ref()?.rack.as_ref());
             if old != new {
-                return self.changes.record_all(self.version);
+                return Arc::make_mut(&mut self.changes).record_all(self.version);
             }
         }
         let rack = |id| self.image.brokers.get(id)?.rack.as_ref();
@@ -93,7 +94,7 @@ impl View {
                 _ => false,
             });
             if !is_same || topic.kind != TopicChange::Changed {
-                self.changes.record(self.version, &topic.topic.name);
+                Arc::make_mut(&mut self.changes).record(self.version, &topic.topic.name);
             }
         }
     }
@@ -203,7 +204,7 @@ fn of_share_state(node: &Node) -> share_state::Settings {
         updates_per_snapshot: fixed.share_coordinator_snapshot_update_records_per_snapshot as u32,
         prune_interval_ms: i64::from(fixed.share_coordinator_state_topic_prune_interval_ms),
         cold_snapshot_interval_ms: i64::from(fixed.share_coordinator_cold_partition_snapshot_interval_ms),
-        slice_count: node.identity.slices.timer_groups_count,
+        slice_count: node.identity.slices.step_count,
     }
 }
 
@@ -218,6 +219,7 @@ pub fn of_transactions(node: &Node) -> transactions::Settings {
         expiration_interval_ms: i64::from(fixed.transaction_remove_expired_cleanup_interval_ms),
         is_two_phase_on: fixed.transaction_two_phase_commit_enable,
         version: node.image.features.level(TRANSACTION_VERSION),
+        slice_count: node.identity.slices.step_count,
     }
 }
 

@@ -2,12 +2,13 @@
 
 use coordinator::messages::Client;
 use coordinator::work::Computed;
-use coordinator::{Record, Request, share_state, transactions};
+use coordinator::{Groups, Output, Record, Request, Response, share_state, transactions};
+use protocol::client::offset_commit::{OffsetCommitRequest, OffsetCommitResponseTopic};
 use protocol::wire::DecodeError;
 use protocol::{Offset, ProducerId};
 use storage::SegmentId;
 
-use super::ids::PartitionKey;
+use super::ids::{PartitionKey, Requester};
 use super::io::IoResult;
 
 pub struct CoordinatorRequest {
@@ -93,4 +94,21 @@ pub struct DecodedGroups {
     pub requests: Vec<Request>,
     /// The client asks for its authorized operations (KIP-430).
     pub includes_operations: bool,
+}
+
+/// An OffsetCommit without its unknown and unauthorized partitions, and the results of those.
+pub struct CheckedCommit {
+    pub request: OffsetCommitRequest<'static>,
+    pub rejected: Vec<OffsetCommitResponseTopic<'static>>,
+}
+
+/// A group coordinator that a job has borrowed for a large request (`coordinators/lending.rs`).
+pub struct ReturnedGroups {
+    pub key: PartitionKey,
+    pub generation: u32,
+    pub groups: Box<Groups>,
+    pub outputs: Vec<Output>,
+    pub requester: Requester,
+    /// The response if the coordinator was unloaded meanwhile.
+    pub rejection: Response,
 }

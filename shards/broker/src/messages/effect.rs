@@ -251,6 +251,14 @@ impl Effects {
         self.dir_job(queue, None, job);
     }
 
+    /// Drops large state in a job, since freeing it takes about as long as building it.
+    pub fn free(&mut self, state: impl Send + 'static) {
+        self.job(JobQueue::Large, move |_| {
+            drop(state);
+            JobResult::Untracked
+        });
+    }
+
     /// Adds a job on the files of a log dir. If that hangs, the job delays none of another disk.
     pub fn dir_job(
         &mut self,

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use bytes::BytesMut;
 use protocol::compress::Scratch;
 use protocol::records::{BatchSummary, Reject};
-use protocol::{EncodeError, Offset, Timestamp, Uuid};
+use protocol::{ApiKey, EncodeError, Offset, Timestamp, Uuid};
 use security::sasl::external;
 use storage::jobs::clean::{CleanError, Cleaning, Progress};
 use storage::jobs::future::{CopyError, FutureReplica};
@@ -18,11 +18,13 @@ use storage::log::Hole;
 use storage::scrub::{self, ScrubRange};
 use storage::{Disk, DiskSpace, Loaded, SegmentId};
 
+use super::audit::Decisions;
 use super::checkpoint::CheckpointTable;
-use super::coordinator::{ComputedWork, DecodedGroups, LoadedChunk};
+use super::coordinator::{CheckedCommit, ComputedWork, DecodedGroups, LoadedChunk, ReturnedGroups};
 use super::ids::{PartitionKey, RequestRef, Token};
 use super::io::IoResult;
 use super::quorum::QuorumJobResult;
+use super::read_only::ReadOnlyResult;
 use super::security::SecurityVerdicts;
 use super::share::ShareJobResult;
 use super::telemetry::{NewSubscription, PushedMetrics};
@@ -37,11 +39,14 @@ pub enum JobQueue {
     /// Validation, recompression and other computations for a pending request. One thread per core, at the
     /// core's priority.
     Compute,
+    /// The work of large requests, and freeing large state. One unordered pool per node, which yields the CPU
+    /// to the shards.
+    Large,
     /// File operations, in submission order. A core always uses the same thread for a device.
     File,
     /// What a failover waits for: truncation, and loading a coordinator. One unordered pool per device.
     Failover,
-    /// Compaction, deletion, copying, large responses. One unordered pool per device. Work of more than a
+    /// Compaction, deletion, copying, sizes of log dirs. One unordered pool per device. Work of more than a
     /// second is split into several jobs.
     Long,
     /// SASL steps that may wait for an identity provider or a KDC. A core has threads for each listener's
@@ -64,6 +69,9 @@ pub enum JobResult {
     Validated(Vec<ValidatedBatch>),
     /// An encoded response body.
     ResponseBody(RequestRef, Result<Box<[u8]>, EncodeError>),
+    ReadOnly(RequestRef, ApiKey, Box<ReadOnlyResult>),
+    /// A large OffsetCommit was decoded and authorized; `None` if it is malformed.
+    CommitChecked(RequestRef, Option<Box<(CheckedCommit, Decisions)>>),
     /// A large request about groups was decoded; none if it is invalid.
     GroupsDecoded(RequestRef, Option<Box<DecodedGroups>>),
     SecurityValidated(Box<SecurityVerdicts>),
@@ -105,6 +113,7 @@ pub enum JobResult {
     CheckpointsWritten(u16, IoResult<bool>, CheckpointTable),
     CoordinatorLoaded(Box<LoadedChunk>),
     CoordinatorComputed(Box<ComputedWork>),
+    CoordinatorReturned(Box<ReturnedGroups>),
     Quorum(Box<QuorumJobResult>),
     /// The result is ignored.
     Untracked,

@@ -8,6 +8,7 @@
 //! Invariant: this folder imports nothing from the rest of the crate (`tests/tidy.rs`). A method that needs
 //! the state of a shard is defined in the module that owns that state.
 
+pub mod audit;
 pub mod checkpoint;
 pub mod client;
 pub mod coordinator;
@@ -26,6 +27,7 @@ pub mod partition;
 pub mod peer;
 pub mod quorum;
 pub mod quota;
+pub mod read_only;
 pub mod request_head;
 pub mod security;
 pub mod series;

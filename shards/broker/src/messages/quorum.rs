@@ -38,8 +38,8 @@ pub enum QuorumJobResult {
     MarkersRemoved(Vec<(u16, IoResult<()>)>),
     /// The last file work before a fatal error is done; the error.
     Failed(String),
-    /// The encoded response body for the pending request of this number.
-    ResponseBody(u64, Result<Vec<u8>, protocol::EncodeError>),
+    /// The result for the pending request of this number.
+    ReadOnly(u64, Box<super::read_only::ReadOnlyResult>),
     /// The log was closed.
     Closed,
 }

@@ -2,7 +2,8 @@
 //!
 //! There is one slot per millisecond over four seconds; a later deadline wraps around. Deadlines are rounded
 //! up, so no timer fires early. A long timer is removed when it is no longer needed. A short one may be left
-//! in, and its handler then checks whether it still applies.
+//! in. An expired one waits for the turn's budget and cannot be removed, so every handler checks whether its
+//! timer still applies.
 
 use protocol::Mono;
 
@@ -72,6 +73,8 @@ pub enum Timer {
     ShareWatch(Holder),
     /// The next task or retry of tiered storage.
     Tiered,
+    /// Applies changed configs to the next topic.
+    StaleConfigs,
     /// A connection's throttle time has passed.
     Unmute(ConnId),
     /// The deadline of a connection's pending move to another shard.

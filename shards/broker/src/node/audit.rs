@@ -7,13 +7,13 @@
 //! same pass. Only a logged decision allocates.
 
 use std::cell::Cell;
-use std::net::IpAddr;
 
 use metadata::authorizer::{Action, Decision, java_text};
-use protocol::enums::{AclOperation, PatternType, ResourceType};
+use protocol::enums::{AclOperation, PatternType};
 use protocol::logging::{Counter, Window};
 use protocol::{ApiKey, Mono};
 
+use crate::messages::audit::{AuditEntry, Decisions};
 use crate::messages::effect::Effects;
 use crate::messages::log::Level;
 use crate::metrics::AuthorizerCounts;
@@ -39,21 +39,10 @@ pub enum Logged {
 #[derive(Default)]
 pub struct Audit {
     counts: Cell<AuthorizerCounts>,
-    pending: Cell<Vec<Entry>>,
+    pending: Cell<Vec<AuditEntry>>,
     denials: Window<Cell<Counter>>,
     /// Entries are pending or a window is open.
     is_active: Cell<bool>,
-}
-
-struct Entry {
-    is_allowed: bool,
-    principal: String,
-    address: IpAddr,
-    operation: AclOperation,
-    resource: ResourceType,
-    name: String,
-    request: Option<ApiKey>,
-    rule: String,
 }
 
 impl Audit {
@@ -86,10 +75,43 @@ impl Audit {
             let principal = principal.to_owned();
             let name = name.to_owned();
             let rule = rule(decision);
-            pending.push(Entry { is_allowed, principal, address, operation, resource, name, request, rule });
+            pending.push(AuditEntry {
+                is_allowed,
+                principal,
+                address,
+                operation,
+                resource,
+                name,
+                request,
+                rule,
+            });
         }
         self.pending.set(pending);
         self.is_active.set(true);
+    }
+
+    /// Removes the decisions that were made on a snapshot.
+    pub fn take(&self) -> Decisions {
+        let AuthorizerCounts { allowed, denied } = self.counts.take();
+        Decisions {
+            allowed_count: allowed,
+            denied_count: denied,
+            entries: self.pending.take(),
+            suppressed_count: self.denials.counts.take().suppressed,
+        }
+    }
+
+    /// Adds the decisions that were made on a snapshot. They count towards this core's limit of denials.
+    pub fn add(&mut self, decisions: Decisions) {
+        let Decisions { allowed_count, denied_count, mut entries, suppressed_count } = decisions;
+        self.counts.get_mut().allowed += allowed_count;
+        self.counts.get_mut().denied += denied_count;
+        if !entries.is_empty() {
+            entries.retain(|entry| entry.is_allowed || self.admit_denial());
+            self.pending.get_mut().append(&mut entries);
+            self.denials.counts.get_mut().suppressed += suppressed_count;
+            self.is_active.set(true);
+        }
     }
 
     fn admit_denial(&self) -> bool {

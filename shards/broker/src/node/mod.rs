@@ -28,6 +28,8 @@ pub mod retention_hold;
 pub mod scrub;
 pub mod shared;
 pub mod slow_broker;
+pub mod snapshot;
+pub mod stale_topics;
 mod timing;
 pub mod token_credentials;
 
@@ -38,7 +40,7 @@ use std::sync::Arc;
 use std::sync::atomic;
 
 pub use coordinator::settings::Slices;
-use metadata::authorizer::AclIndex;
+
 use metadata::config::Props;
 use metadata::config::dynamic::Layers;
 use metadata::config::listener::{Endpoint, SecurityProtocol};
@@ -48,6 +50,7 @@ use metadata::controller;
 use metadata::delta::TopicChange;
 use metadata::image::Image;
 use metadata::records::{Resource, ResourceKind};
+use metadata::topics::INTERNAL_TOPICS;
 use protocol::compress::Compression;
 use protocol::records::ValidateRules;
 use protocol::{BrokerEpoch, BrokerId, Map, Mono, Offset, PartitionIndex, Rng, Timestamp, Uuid};
@@ -69,6 +72,7 @@ use crate::node::log_dirs::LogDirs;
 use crate::node::loggers::Loggers;
 use crate::node::moves::PendingMove;
 use crate::node::quotas::Quotas;
+use crate::node::stale_topics::StaleTopics;
 use crate::timing::slow_log::SlowDisk;
 
 /// What a listener is for.
@@ -295,6 +299,9 @@ pub struct Node {
     pub identity: Arc<Identity>,
     pub dirs: LogDirs,
     pub timers: Wheel<Timer>,
+    /// The steps that wait for a turn's budget (`budget.rs`): expired timers, and work that continues at
+    /// once.
+    pub steps: VecDeque<Timer>,
     /// The newest metadata.
     pub image: Arc<Image>,
     /// The image has every ACL that was committed before this run began. Until then only super users are
@@ -344,8 +351,7 @@ pub struct Node {
     by_id: Map<Uuid, Arc<TopicEntry>>,
     /// The config shared by all topics without overrides, which is nearly all topics.
     plain_topic: Arc<TopicConfig>,
-    /// The topics whose entries may still have earlier defaults. The loop resolves a slice in each pass.
-    pub stale_topics: Vec<Arc<str>>,
+    pub stale_topics: StaleTopics,
     next_token: u64,
 }
 
@@ -367,6 +373,7 @@ impl Node {
                 identity.config.quotas.clone(),
             ),
             timers: Wheel::default(),
+            steps: VecDeque::new(),
             metadata_current_at: None,
             selects_by_rack: layers
                 .settings
@@ -399,16 +406,10 @@ impl Node {
             by_name: Map::default(),
             by_id: Map::default(),
             plain_topic,
-            stale_topics: Vec::new(),
+            stale_topics: StaleTopics::default(),
             next_token: 0,
             identity,
         }
-    }
-
-    /// `None` until they are loaded.
-    #[must_use]
-    pub fn acls(&self) -> Option<&AclIndex> {
-        self.are_acls_loaded.then_some(&self.image.acl_index)
     }
 
     /// The listener that a connection came in on.
@@ -478,7 +479,8 @@ impl Node {
         self.by_id.get(&id)
     }
 
-    /// Applies a metadata update. Returns the existing topics whose configs may have changed.
+    /// Applies a metadata update. Returns the existing topics whose configs may have changed. If there are
+    /// many, most of them are left in `stale_topics`.
     pub fn publish(&mut self, published: &MetadataUpdate) -> Vec<Arc<TopicEntry>> {
         self.image = Arc::clone(&published.image);
         let is_first = std::mem::replace(&mut self.metadata_offset, published.offset) == Offset::NONE;
@@ -495,10 +497,10 @@ impl Node {
             self.quotas.changed(&self.image);
         }
         let mut all = false;
-        let mut named: Vec<&str> = Vec::new();
+        let mut changed: Vec<Uuid> = Vec::new();
         for resource in &delta.configs {
             match resource.kind {
-                ResourceKind::TOPIC => named.push(&resource.name),
+                ResourceKind::TOPIC => changed.extend(self.topic_named(&resource.name).map(|topic| topic.id)),
                 ResourceKind::BROKER => all |= self.is_of_this_broker(resource),
                 ResourceKind::CLIENT_METRICS => self.subscriptions_offset = published.offset,
                 _ => {}
@@ -511,9 +513,7 @@ impl Node {
             self.slow_request_ns = slow_request_ns(&self.layers);
             self.plain_topic = Arc::new(TopicConfig::resolve(&self.layers, &Props::new()));
             if before != (Arc::clone(&self.plain_topic), expiration_ms(self)) {
-                self.stale_topics = self.by_name.keys().cloned().collect();
-                // The coordinators read their topics' limits in this turn.
-                self.stale_topics.sort_by_key(|name| metadata::topics::is_internal(name));
+                changed = self.by_id.keys().copied().collect();
             }
             if is_first {
                 self.configure_authentication();
@@ -537,21 +537,27 @@ impl Node {
                 self.insert(entry);
             }
         }
-        if !self.stale_topics.is_empty() {
-            // A smaller ISR must be measured against the new `min.insync.replicas`.
-            named.extend(delta.topics.iter().map(|topic| &*topic.topic.name));
+        if changed.len() > self.identity.slices.step_count {
+            self.stale_topics.extend(changed.drain(..));
         }
-        self.resolve_stale().into_iter().chain(named.iter().filter_map(|name| self.resolve(name))).collect()
+        if !self.stale_topics.is_empty() {
+            // The coordinators read their topics' limits in this turn.
+            let internal =
+                INTERNAL_TOPICS.iter().filter_map(|name| self.by_name.get(*name)).map(|topic| topic.id);
+            // A smaller ISR must be measured against the new `min.insync.replicas`.
+            let urgent = internal.chain(delta.topics.iter().map(|topic| topic.topic.id));
+            changed.extend(urgent.filter(|id| self.stale_topics.remove(*id)));
+        }
+        changed.into_iter().filter_map(|id| self.resolve(id)).collect()
     }
 
-    /// Applies changed defaults to the next three topics, and returns them. A turn has eight such passes.
-    pub fn resolve_stale(&mut self) -> Vec<Arc<TopicEntry>> {
-        let slice = self.stale_topics.split_off(self.stale_topics.len().saturating_sub(3));
-        slice.iter().filter_map(|name| self.resolve(name)).collect()
+    /// Applies the current configs to a topic if it is stale. Returns its new entry.
+    pub fn refresh(&mut self, id: Uuid) -> Option<Arc<TopicEntry>> {
+        self.stale_topics.remove(id).then(|| self.resolve(id))?
     }
 
-    fn resolve(&mut self, name: &str) -> Option<Arc<TopicEntry>> {
-        let old = self.by_name.get(name)?;
+    fn resolve(&mut self, id: Uuid) -> Option<Arc<TopicEntry>> {
+        let old = self.by_id.get(&id)?;
         Some(self.insert(self.entry(&old.name, old.id, old.partitions)))
     }
 

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use protocol::Uuid;
 use protocol::{Mono, Now};
 use storage::store::StoreResult;
 use storage::work::SyncPlan;
@@ -21,7 +22,7 @@ use crate::messages::job::JobResult;
 use crate::messages::mesh::{CleanerPermit, MetadataUpdate};
 use crate::messages::partition::ShardResponse;
 use crate::messages::timer::Timer;
-use crate::node::{Node, TopicEntry};
+use crate::node::Node;
 
 impl Partitions {
     /// Applies a metadata update.
@@ -30,10 +31,13 @@ impl Partitions {
         self.handle_notices(cx);
     }
 
-    /// Applies the new configs of these topics.
-    pub fn configure(&mut self, cx: &mut Cx<'_>, topics: Vec<Arc<TopicEntry>>) {
-        roles::configure(cx, &mut self.table, &mut self.tasks, topics);
-        self.handle_notices(cx);
+    /// Applies the current configs to a topic and its partitions, if it is stale (`node/stale_topics.rs`).
+    #[cold]
+    pub fn refresh_config(&mut self, cx: &mut Cx<'_>, topic: Uuid) {
+        if let Some(entry) = cx.node.refresh(topic) {
+            roles::configure(cx, &mut self.table, &mut self.tasks, vec![entry]);
+            self.handle_notices(cx);
+        }
     }
 
     pub fn on_appended(&mut self, cx: &mut Cx<'_>, token: Token, result: IoResult<()>, buffers: Vec<Bytes>) {
@@ -110,6 +114,9 @@ impl Partitions {
             | JobResult::AuthenticationStep(_)
             | JobResult::Validated(_)
             | JobResult::ResponseBody(..)
+            | JobResult::ReadOnly(..)
+            | JobResult::CommitChecked(..)
+            | JobResult::CoordinatorReturned(_)
             | JobResult::GroupsDecoded(..)
             | JobResult::SecurityValidated(_)
             | JobResult::TelemetrySubscribed(_)
@@ -163,6 +170,7 @@ impl Partitions {
             | Timer::ShareWatch(_)
             | Timer::Tiered
             | Timer::CheckpointRetry(_)
+            | Timer::StaleConfigs
             | Timer::Listings => {}
         }
         self.handle_notices(cx);

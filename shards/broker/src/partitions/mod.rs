@@ -83,6 +83,9 @@ impl Partitions {
         effects: &mut Effects,
     ) -> Option<ShardResponse> {
         let cx = &mut Cx { now, node, effects };
+        if !cx.node.stale_topics.is_empty() {
+            self.refresh_config(cx, key.topic);
+        }
         match request {
             PartitionRequest::Produce { .. } => {
                 self.path.produce(cx, &mut self.table, requester, key, request)

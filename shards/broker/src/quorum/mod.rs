@@ -67,6 +67,7 @@ use crate::messages::security::SecurityUpdate;
 use crate::node::{Identity, Node};
 use crate::peers::links::Links;
 use crate::report::{RaftCounts, Report, ReportRequest};
+use crate::timing::slow::Task;
 use crate::timing::trace::{Delay, Dependency, Span, TurnEnd};
 
 /// The rate limit on log messages that remote nodes can trigger: a count per window.
@@ -537,11 +538,7 @@ impl Quorum {
             QuorumJobResult::FileWork(work, result) => self.on_file_work(now, work, result.is_ok()),
             QuorumJobResult::FileSuspect(suspect) => self.on_file_suspect(suspect, effects),
             QuorumJobResult::MarkersRemoved(results) => self.on_markers_removed(now, &results, effects),
-            QuorumJobResult::ResponseBody(number, body) => {
-                if let Some((origin, _)) = self.pending_requests.remove(&number) {
-                    self.reply(origin, body, effects);
-                }
-            }
+            QuorumJobResult::ReadOnly(number, result) => self.on_read_only_result(number, *result, effects),
             QuorumJobResult::Failed(why) => effects.push(Effect::Fatal(why.into())),
             QuorumJobResult::Closed => {
                 self.running = None;
@@ -631,8 +628,13 @@ impl Machine for Quorum {
         }
     }
 
+    fn step(&mut self, _: Now, _: &mut Effects) -> Option<Task> {
+        let id = self.node.stale_topics.first()?;
+        self.node.refresh(id);
+        Some(Task::Metadata)
+    }
+
     fn tick(&mut self, now: Now, effects: &mut Effects) {
-        self.node.resolve_stale();
         if !self.started {
             if self.find_at <= now.mono && !self.stopping {
                 self.find(now, effects);

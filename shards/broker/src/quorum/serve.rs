@@ -7,6 +7,7 @@ use protocol::{ApiKey, BrokerId, ErrorCode, Now};
 
 use super::probes::Contact;
 use super::{Origin, Quorum};
+use crate::api::read_only::{self, ReadOnlyRequest};
 use crate::api::table::{self, Handler};
 use crate::api::{self, NodeCx};
 use crate::connections::auth::Admission;
@@ -18,6 +19,7 @@ use crate::messages::ids::RequestRef;
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::peer::PeerError;
 use crate::messages::quorum::QuorumJobResult;
+use crate::messages::read_only::ReadOnlyResult;
 use crate::messages::request_head::RequestHead;
 use crate::node::ListenerKind;
 use crate::timing::trace::Awaited;
@@ -50,6 +52,23 @@ impl Quorum {
                 self.wrap(request, head, inner, body, effects);
             }
             Origin::Own => {}
+        }
+    }
+
+    /// Completes the large read-only request with this number.
+    pub(super) fn on_read_only_result(
+        &mut self,
+        number: u64,
+        mut result: ReadOnlyResult,
+        effects: &mut Effects,
+    ) {
+        let Some((origin @ Origin::Conn { request, head }, _)) = self.pending_requests.remove(&number) else {
+            return;
+        };
+        read_only::record(&mut self.node, head.key, &mut result.side_effects);
+        match result.body {
+            Ok(body) => self.reply(origin, Ok(body), effects),
+            Err(error) => self.conclude(request, read_only::close_for(error, head), effects),
         }
     }
 
@@ -174,7 +193,7 @@ impl Quorum {
                 trace.head = Some(head);
                 trace.awaits = match table::by(head.key, ListenerKind::Controller) {
                     _ if head.key == ApiKey::Fetch => Some(Awaited::Requested),
-                    Handler::Node(_) => None,
+                    Handler::Node(_) | Handler::ReadOnly(_) => None,
                     _ => Some(Awaited::Controller),
                 };
                 match self.serve(now, request, head, &frame[body_at..], effects) {
@@ -223,24 +242,6 @@ impl Quorum {
                 }));
             }
         }
-        if head.key == ApiKey::DescribeAcls
-            && let Some(write) = api::describe_acls::job(
-                &self.node,
-                self.connections.client(request.conn)?,
-                head.version,
-                body,
-            )
-        {
-            self.next_request += 1;
-            let number = self.next_request;
-            self.pending_requests.insert(number, (Origin::Conn { request, head }, head.version));
-            effects.job(JobQueue::Long, move |_| {
-                let mut body = Vec::new();
-                let body = write(&mut body).map(|()| body);
-                JobResult::Quorum(Box::new(QuorumJobResult::ResponseBody(number, body)))
-            });
-            return None;
-        }
         match table::by(head.key, ListenerKind::Controller) {
             Handler::Node(serve) => {
                 let active = self.running.as_ref().and_then(|r| r.raft.leader_and_epoch().leader);
@@ -249,6 +250,24 @@ impl Quorum {
                 let node = &mut self.node;
                 let out = &mut effects.bytes;
                 Some(serve(&mut NodeCx { node, client, controller, head, out }, body))
+            }
+            Handler::ReadOnly(serve) => {
+                let client = self.connections.client(request.conn)?;
+                let inline = ReadOnlyRequest { serve, head, client, body };
+                if let Some((outcome, mut side_effects)) =
+                    inline.try_inline(&mut self.node, &mut effects.bytes)
+                {
+                    read_only::record(&mut self.node, head.key, &mut side_effects);
+                    return Some(outcome);
+                }
+                let job = ReadOnlyRequest::job(serve, head, client, &mut self.node, body.to_vec());
+                self.next_request += 1;
+                let number = self.next_request;
+                self.pending_requests.insert(number, (Origin::Conn { request, head }, head.version));
+                effects.job(JobQueue::Large, move |_| {
+                    JobResult::Quorum(Box::new(QuorumJobResult::ReadOnly(number, job())))
+                });
+                None
             }
             Handler::Envelope => {
                 self.open_envelope(now, request, head, body, effects);

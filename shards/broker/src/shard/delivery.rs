@@ -17,6 +17,7 @@ use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{ConnId, CoreId, Issuer, PartitionKey, RequestRef, Requester, RequesterKind};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{NewRecords, ShardResponse};
+use crate::messages::timer::Timer;
 use crate::node::reconfigure::reconfigure_io;
 use crate::partitions::cx::Cx;
 use crate::partitions::partition::reads::Fired;
@@ -303,7 +304,11 @@ impl Shard {
             Mesh::MetadataPublished(published) => {
                 let before = Arc::clone(&self.node.layers);
                 let image = Arc::clone(&self.node.image);
+                let had_stale_topics = !self.node.stale_topics.is_empty();
                 self.partitions.publish(&mut Cx { now, node: &mut self.node, effects }, &published);
+                if !had_stale_topics && !self.node.stale_topics.is_empty() {
+                    self.node.steps.push_back(Timer::StaleConfigs);
+                }
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.publish(&mut turn, &published);
                 let (shares, mut turn) = self.shares(now, effects);

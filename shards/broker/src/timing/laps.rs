@@ -72,7 +72,8 @@ impl<C: FnMut() -> Mono> Laps<C> {
         }
     }
 
-    pub fn end(&mut self, worker: Worker) {
+    /// Returns when the lap ended, and its nanoseconds.
+    pub fn end(&mut self, worker: Worker) -> (Mono, u64) {
         let now = (self.clock)();
         let lap_ns = Span::new(std::mem::replace(&mut self.lap_from, now), now).ns();
         self.total_ns += lap_ns;
@@ -83,6 +84,7 @@ impl<C: FnMut() -> Mono> Laps<C> {
         if ns > longest_ns {
             self.longest = self.current;
         }
+        (now, lap_ns)
     }
 
     /// Returns the span of the pass, and the worker with the longest series if laps cover most of the pass.

@@ -40,7 +40,7 @@ fn two_cores() -> Rig {
 }
 
 /// Commits offsets of `t` without group membership.
-fn commit(rig: &mut Rig, group: &str, offsets: &[i64]) -> Sent<OffsetCommitResponse<'static>> {
+pub fn commit(rig: &mut Rig, group: &str, offsets: &[i64]) -> Sent<OffsetCommitResponse<'static>> {
     let partition = |(index, offset): (i32, &i64)| OffsetCommitRequestPartition {
         partition_index: index,
         committed_offset: *offset,
@@ -67,7 +67,7 @@ fn codes(rig: &mut Rig, sent: Sent<OffsetCommitResponse<'static>>) -> String {
     rows.map(|row| format!("{}:{}", row.partition_index, row.error_code)).collect::<Vec<_>>().join(" ")
 }
 
-fn send_offset_fetch(rig: &mut Rig, groups: &[&str]) -> Sent<OffsetFetchResponse<'static>> {
+pub fn send_offset_fetch(rig: &mut Rig, groups: &[&str]) -> Sent<OffsetFetchResponse<'static>> {
     let group = |name: &&str| OffsetFetchRequestGroup {
         group_id: (*name).to_owned().into(),
         topics: Some(vec![OffsetFetchRequestTopics {
@@ -82,7 +82,7 @@ fn send_offset_fetch(rig: &mut Rig, groups: &[&str]) -> Sent<OffsetFetchResponse
 }
 
 /// The groups' committed offsets for the first two partitions, or the error.
-fn committed(rig: &mut Rig, groups: &[&str]) -> String {
+pub fn committed(rig: &mut Rig, groups: &[&str]) -> String {
     let sent = send_offset_fetch(rig, groups);
     let Some(response) = rig.take_response(sent) else { return "-".to_owned() };
     let text = response.groups.iter().map(|group| match group.error_code {
@@ -97,7 +97,7 @@ fn committed(rig: &mut Rig, groups: &[&str]) -> String {
 }
 
 /// Changes the leader of `__consumer_offsets`.
-fn lead(rig: &mut Rig, leader: i32, epoch: i32) {
+pub fn lead(rig: &mut Rig, leader: i32, epoch: i32) {
     rig.apply(&[0, 1].map(|index| partition_in(epoch, OFFSETS, index, &[1, 2], &[leader], leader)));
 }
 
@@ -540,29 +540,32 @@ fn any_broker_rejects_an_invalid_coordinator_request() {
 
 #[test]
 fn many_groups_are_listed_over_several_turns() {
-    let mut rig = Rig::shards(&[]);
+    let mut rig = Rig::shards_of(Shape { has_small_slices: true, ..Shape::default() });
     rig.topic("__consumer_offsets", OFFSETS, 4);
     rig.topic("t", TOPIC, 1);
     for number in 0..1_500 {
         let sent = commit(&mut rig, &format!("g{number}"), &[1]);
         assert_eq!(codes(&mut rig, sent), "0:0");
     }
+    // All three requests arrive in one pass.
+    rig.freeze(0, 1);
     let lists = [(); 2].map(|()| rig.send(5, &ListGroupsRequest::default()));
-    assert!(rig.take_response(lists[0]).is_none());
-    assert_eq!(committed(&mut rig, &["g7"]), "g7=1,-1", "others are served meanwhile");
-    rig.pass(10);
-    assert_eq!(
-        lists.map(|sent| rig.take_response(sent).map(|response| response.groups.len())),
-        [Some(1_500); 2]
-    );
+    rig.send(2, &DeleteGroupsRequest { groups_names: vec!["g7".into()] });
+    rig.pass(1_000);
+    assert!(rig.running().shard(0).unwrap().deferred_counts().list_slices > 0);
+    let [first, second] = lists.map(|sent| rig.take_response(sent).unwrap().groups.len());
+    assert!(matches!(first, 1_499 | 1_500), "{first}");
+    assert_eq!(second, 1_499, "the later request is served meanwhile");
 
     assert_eq!(crate::bounds::rejected_counts(&rig, 0).listings, 0);
+
+    rig.freeze(0, 1);
     let lists = [(); 2_502].map(|()| rig.send(5, &ListGroupsRequest::default()));
+    rig.pass(1);
     let last = rig.take_response(lists[2_501]).expect("it finds no room to wait");
     assert_eq!(last.error_code, ErrorCode::CoordinatorLoadInProgress.code());
-    // Each ListGroups request makes four coordinator queries, 10,008 in all. Three complete, 10,000 are
-    // queued, and the other five are rejected.
-    assert_eq!(crate::bounds::rejected_counts(&rig, 0).listings, 5);
+    // Each ListGroups request makes four coordinator queries, 10,008 in all. 10,000 are queued.
+    assert_eq!(crate::bounds::rejected_counts(&rig, 0).listings, 8);
 }
 
 #[test]
@@ -579,13 +582,16 @@ fn requests_that_name_many_groups_are_served_over_several_turns() {
     }
     let ids = || names.iter().map(|name| (*name).into()).collect();
     let listed = rig.send(5, &ListGroupsRequest::default());
+    rig.hold().jobs = true;
     let described = rig.send(5, &DescribeGroupsRequest { groups: ids(), ..Default::default() });
     let consumers = rig.send(1, &ConsumerGroupDescribeRequest { group_ids: ids(), ..Default::default() });
     let fetched = send_offset_fetch(&mut rig, &names);
-    assert!(rig.take_response(listed).is_none() && rig.take_response(described).is_none());
+    assert!(rig.take_response(described).is_none());
     assert!(rig.take_response(consumers).is_none() && rig.take_response(fetched).is_none());
     assert_eq!(committed(&mut rig, &["g7"]), "g7=1,-1", "others are served meanwhile");
+    rig.run_jobs();
     rig.pass(100);
+    assert!(rig.running().shard(0).unwrap().deferred_counts().request_slices > 3 * 100);
     assert_eq!(rig.take_response(listed).expect("it is complete").groups.len(), 1_200);
     assert_eq!(rig.take_response(consumers).expect("it is complete").groups.len(), names.len());
     let described = rig.take_response(described).expect("it is complete").groups;

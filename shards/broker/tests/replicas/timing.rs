@@ -260,7 +260,15 @@ fn small_requests_of_many_clients_are_not_blamed_on_the_next_client_or_timer() {
     let busiest = |mut events: Vec<Event>| {
         let clock = Cell::new(Mono(0));
         let now = Now { mono: Mono(0), wall: Timestamp(0) };
-        turn::run_pass(&mut Plodding(&clock), now, &mut events, &mut Effects::default(), || clock.get()).1
+        turn::run_pass(
+            &mut Plodding(&clock),
+            now,
+            &mut events,
+            &mut Effects::default(),
+            &mut broker::budget::Budget::new(now.mono),
+            || clock.get(),
+        )
+        .1
     };
     let many = || (1..=100).map(|conn| frame(conn, ApiKey::Produce));
     assert_eq!(busiest(many().collect()), Worker::Task(Task::Requests));

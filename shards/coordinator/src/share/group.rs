@@ -66,7 +66,7 @@ pub struct Group {
     epoch: Option<(i32, i64)>,
     partitions: Option<StatePartitions>,
     /// How many members subscribe to each topic.
-    topics: Counts,
+    pub(crate) topics: Counts,
 
     /// The target was found to cover the initialized partitions, and neither has changed since.
     pub(super) is_target_checked: bool,

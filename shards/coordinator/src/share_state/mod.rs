@@ -104,11 +104,6 @@ impl ShareStates {
         self.entries.get(key).map(|entry| &entry.current.state)
     }
 
-    #[must_use]
-    pub fn held_count(&self) -> usize {
-        self.entries.len()
-    }
-
     /// Applies a log record during loading. The record is at or after `offset`.
     pub fn replay(&mut self, offset: Offset, mut record: Record) {
         match &mut record {

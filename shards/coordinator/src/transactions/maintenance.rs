@@ -9,10 +9,6 @@ use protocol::Mono;
 
 use super::{Output, Transactions, World, events};
 
-/// The transactions ended in one turn. Each writes a record and emits markers.
-const SLICE_ENDS_COUNT: usize = 50;
-/// The ids checked for expiration in one turn.
-const SLICE_IDS_COUNT: usize = 4_000;
 /// The maximum bytes of expired transactional ids per write. It is small because the topic's
 /// `max.message.bytes` may be small; the host combines writes into larger batches.
 const WRITE_SIZE_MAX: usize = 10_000;
@@ -68,7 +64,7 @@ impl Transactions {
 
     /// Emits the markers for a slice of the unfinished transactions.
     pub(super) fn finish_some(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
-        for _ in 0..SLICE_ENDS_COUNT {
+        for _ in 0..world.settings.slice_count {
             let Some(id) = self.unfinished.pop_first() else { return };
             self.finish(world, &id, out);
         }
@@ -76,7 +72,7 @@ impl Transactions {
 
     /// Aborts timed-out transactions. Returns whether more may remain.
     fn abort_some(&mut self, world: &World<'_>, out: &mut Vec<Output>) -> bool {
-        for _ in 0..SLICE_ENDS_COUNT {
+        for _ in 0..world.settings.slice_count {
             let first = self.expiring.first().filter(|(at, _)| *at < world.now.wall);
             let Some((_, id)) = first.cloned() else { return false };
             let event = events::timed_out(&id, &self.held[&id]);
@@ -97,13 +93,13 @@ impl Transactions {
         let mut forgotten = Vec::new();
         let mut expired = Vec::new();
         let mut looked_at = None;
-        let slice = self.held.range::<Arc<str>, _>((from, Bound::Unbounded)).take(SLICE_IDS_COUNT);
+        let slice = self.held.range::<Arc<str>, _>((from, Bound::Unbounded)).take(world.settings.slice_count);
         for (count, (id, held)) in slice.enumerate() {
             if held.state.is_idle() && held.updated.0 <= last {
                 forgotten.push(id.clone());
                 expired.push(events::expired(id, held, world.settings.id_expiration_ms).into());
             }
-            looked_at = (count + 1 == SLICE_IDS_COUNT).then(|| id.clone());
+            looked_at = (count + 1 == world.settings.slice_count).then(|| id.clone());
         }
         let mut size = 0;
         let mut ids = Vec::new();

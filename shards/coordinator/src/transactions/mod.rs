@@ -58,6 +58,8 @@ pub struct Settings {
     pub is_two_phase_on: bool,
     /// `transaction.version`, as the cluster has finalised it.
     pub version: i16,
+    /// The transactional ids that one step of maintenance handles.
+    pub slice_count: usize,
 }
 
 /// The error for a request that is invalid regardless of the transaction's state.

@@ -62,12 +62,6 @@ impl Transactions {
         }
     }
 
-    /// The number of ids that ListTransactions scans.
-    #[must_use]
-    pub fn held_count(&self) -> usize {
-        self.held.len()
-    }
-
     /// ListTransactions. The caller applies the pattern, since matching can take ten microseconds per byte of
     /// an id.
     pub(super) fn list(

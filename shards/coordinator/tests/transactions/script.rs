@@ -79,6 +79,7 @@ fn shown(record: &Record) -> String {
 /// The defaults of Kafka 4.4, with shorter intervals.
 pub fn settings() -> Settings {
     Settings {
+        slice_count: coordinator::settings::Slices::DEFAULT.step_count,
         timeout_ms_max: 900_000,
         id_expiration_ms: 1_000_000,
         abort_interval_ms: 10_000,

@@ -49,7 +49,7 @@ impl RunningNode {
         let operation = if disk.is_of_syncs_only { Operation::Sync } else { Operation::Write };
         let mut dirs: Vec<PathBuf> = self.identity.dirs.iter().map(|dir| dir.path.clone()).collect();
         match lane {
-            (JobQueue::Compute | JobQueue::Sasl(_), None) => return None,
+            (JobQueue::Compute | JobQueue::Large | JobQueue::Sasl(_), None) => return None,
             (JobQueue::Probe(Some(dir)), _) | (_, Some(dir)) => {
                 dirs = vec![dirs.swap_remove(usize::from(dir))]
             }

@@ -69,7 +69,7 @@ fn lane_index(lane: Lane) -> usize {
         (JobQueue::Compute, None) => 0,
         (JobQueue::File, None) => 1,
         (JobQueue::Failover | JobQueue::Long, None) => 2,
-        (JobQueue::Sasl(_), _) => 3,
+        (JobQueue::Large | JobQueue::Sasl(_), _) => 3,
         (JobQueue::Probe(dir), _) => dir.map_or(4, |dir| 5 + usize::from(dir)),
         (JobQueue::File, Some(dir)) => 5 + DIRS_MAX + usize::from(dir),
         (_, Some(dir)) => 5 + 2 * DIRS_MAX + usize::from(dir),

@@ -12,6 +12,7 @@ pub mod watched;
 
 use std::sync::Arc;
 
+use broker::budget::Budget;
 use broker::machine::Machine;
 use broker::messages::effect::Effect;
 use broker::messages::event::Event;
@@ -22,6 +23,7 @@ use broker::messages::mesh::Mesh;
 use broker::messages::partition::{PartitionRequest, ShardResponse};
 use broker::messages::peer::{Peer, PeerError};
 use broker::messages::share::ShareMessage;
+use broker::node::Slices;
 use broker::report::{Report, ReportRequest};
 use broker::{CoreId, Effects, Identity, Quorum, Shard, turn};
 use protocol::{Map, Mono, Now, PartitionIndex, Rng, Uuid};
@@ -179,13 +181,17 @@ impl Core {
             });
             *events = timed.collect();
         }
+        let budget = match &self.seat {
+            Seat::Shard(shard) if shard.slices() == Slices::SMALL => Budget::tiny(now.mono),
+            _ => Budget::new(now.mono),
+        };
         match &mut self.seat {
-            Seat::Shard(shard) => turn::run(&mut Watched { shard, look }, now, events, effects),
-            Seat::Quorum(quorum) => turn::run(&mut **quorum, now, events, effects),
+            Seat::Shard(shard) => turn::run(&mut Watched { shard, look }, now, events, effects, budget),
+            Seat::Quorum(quorum) => turn::run(&mut **quorum, now, events, effects, budget),
             Seat::CoordinatorHost(coordinator_host) => {
-                turn::run(&mut **coordinator_host, now, events, effects)
+                turn::run(&mut **coordinator_host, now, events, effects, budget)
             }
-            Seat::Lifecycle(host) => turn::run(&mut **host, now, events, effects),
+            Seat::Lifecycle(host) => turn::run(&mut **host, now, events, effects, budget),
             Seat::Test => {}
         }
     }

@@ -6,6 +6,7 @@
 use broker::machine::Machine;
 use broker::messages::event::Event;
 use broker::messages::mesh::Mesh;
+use broker::timing::slow::Task;
 use broker::timing::trace::{Span, TurnEnd};
 use broker::{Effects, Shard};
 use metadata::image::Image;
@@ -35,6 +36,10 @@ impl Machine for Watched<'_> {
 
     fn tick(&mut self, now: Now, effects: &mut Effects) {
         self.shard.tick(now, effects);
+    }
+
+    fn step(&mut self, now: Now, effects: &mut Effects) -> Option<Task> {
+        self.shard.step(now, effects)
     }
 
     fn finish(&mut self, now: Now, effects: &mut Effects) {

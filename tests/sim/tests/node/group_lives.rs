@@ -29,6 +29,7 @@ fn seeded_groups_stabilize_and_keep_committed_offsets() {
         sum(|report| report.deferred.list_slices),
         sum(|report| report.deferred.request_slices),
         sum(|report| report.deferred.responses),
+        sum(|report| report.deferred.loans),
     ];
     assert!(count < 10 || !deferred.contains(&0), "a sliced or deferred path is not reached: {deferred:?}");
 }

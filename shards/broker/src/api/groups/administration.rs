@@ -137,7 +137,13 @@ impl<G: Described> Collector for ModernDescribe<G> {
 
     fn collect(&mut self, cx: &Cx<'_>, response: Response, includes_operations: bool) {
         let Some(mut group) = G::from_response(response) else { return };
-        if !group.topics().all(|topic| allows_topic(cx, AclOperation::Describe, topic)) {
+        // The members of a large group name the same topics thousands of times.
+        let is_describable = {
+            let mut seen = Set::default();
+            let mut topics = group.topics().filter(|topic| seen.insert(*topic));
+            topics.all(|topic| allows_topic(cx, AclOperation::Describe, topic))
+        };
+        if !is_describable {
             let name = std::mem::take(group.fields().0);
             group = G::default();
             let (group_id, error_code, error_message, _) = group.fields();

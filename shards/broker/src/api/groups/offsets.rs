@@ -17,32 +17,82 @@ use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 use protocol::{ErrorCode, Map, Uuid};
 
-use super::{Part, allows, dispatch_all};
+use super::{Part, allows, dispatch_all, sliced};
 use crate::api::gather::Gather;
+use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
+use crate::connections::authorization::Authority;
 use crate::coordinators::group_errors::uncommitted;
+use crate::messages::client::Client;
+use crate::messages::coordinator::CheckedCommit;
+use crate::messages::job::{JobQueue, JobResult};
+use crate::node::Node;
+use crate::node::snapshot::Snapshot;
 
-/// Starts an OffsetCommit.
+/// The size of a partition in an OffsetCommit, without metadata.
+const PARTITION_SIZE: usize = 18;
+
+/// Where the topics of a commit are looked up: in the node, or in a job's snapshot of it.
+trait Topics: Authority {
+    fn name_of(&self, id: Uuid) -> Option<&str>;
+    /// The topic's id and partition count.
+    fn find(&self, name: &str) -> Option<(Uuid, i32)>;
+}
+
+impl Topics for Node {
+    fn name_of(&self, id: Uuid) -> Option<&str> {
+        self.topic(id).map(|topic| &*topic.name)
+    }
+
+    fn find(&self, name: &str) -> Option<(Uuid, i32)> {
+        self.topic_named(name).map(|topic| (topic.id, topic.partitions))
+    }
+}
+
+impl Topics for Snapshot {
+    fn name_of(&self, id: Uuid) -> Option<&str> {
+        self.image.topic(id).map(|topic| &*topic.name)
+    }
+
+    fn find(&self, name: &str) -> Option<(Uuid, i32)> {
+        self.image.topic_named(name).map(|topic| (topic.id, topic.partitions.len() as i32))
+    }
+}
+
+/// Starts an OffsetCommit. A large one is checked in a job.
 pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
-    let Ok(request) = OffsetCommitRequest::decode(&mut Reader::new(&body), version) else {
-        return Outcome::MALFORMED;
-    };
-    let mut request = request.into_owned();
-    let may_commit = allows(cx, AclOperation::Read, &request.group_id);
+    if body.len() <= cx.node.identity.slices.inline_entries_count * PARTITION_SIZE {
+        let checked = check(&*cx.node, cx.client, &body, version);
+        return on_checked(cx, checked);
+    }
+    let request = cx.request;
+    let node = cx.node.snapshot();
+    let client = cx.client.detached();
+    cx.effects.job(JobQueue::Large, move |_| {
+        let checked = check(&node, &client, &body, version);
+        JobResult::CommitChecked(request, checked.map(|checked| Box::new((checked, node.audit.take()))))
+    });
+    cx.wait(Wait::Body(cx.head))
+}
+
+/// Decodes an OffsetCommit, and takes out the partitions that are unknown or unauthorized.
+fn check(node: &impl Topics, client: &Client, body: &[u8], version: i16) -> Option<CheckedCommit> {
+    let mut request = OffsetCommitRequest::decode(&mut Reader::new(body), version).ok()?.into_owned();
+    let may_commit = client.allows(node, AclOperation::Read, ResourceType::Group, &request.group_id);
     let mut rejected = Vec::new();
     request.topics.retain_mut(|topic| {
         if version >= 10
-            && let Some(known) = cx.node.topic(topic.topic_id)
+            && let Some(name) = node.name_of(topic.topic_id)
         {
-            topic.name = known.name.to_string().into();
+            topic.name = name.to_owned().into();
         }
         let known = if !may_commit {
             Err(ErrorCode::GroupAuthorizationFailed)
         } else if version >= 10 && topic.name.is_empty() {
             Err(ErrorCode::UnknownTopicId)
         } else {
-            known(cx, &topic.name)
+            known(node, client, &topic.name)
         };
         match known {
             Err(code) => rejected.push(uncommitted(topic, code)),
@@ -61,6 +111,12 @@ pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         }
         known.is_ok() && !topic.partitions.is_empty()
     });
+    Some(CheckedCommit { request, rejected })
+}
+
+/// Passes the remaining partitions to the coordinator. `None` stands for a malformed request.
+pub fn on_checked(cx: &mut Cx<'_>, checked: Option<CheckedCommit>) -> Outcome {
+    let Some(CheckedCommit { request, rejected }) = checked else { return Outcome::MALFORMED };
     let rejected = OffsetCommitResponse { topics: rejected, ..Default::default() };
     if request.topics.is_empty() {
         return cx.respond(rejected);
@@ -80,7 +136,8 @@ fn committed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         let Response::Commit(response) = response else { return Outcome::NO_RESULT };
         merge(&mut topics, response.topics, |topic| topic.name.clone(), |topic| &mut topic.partitions);
     }
-    cx.respond(OffsetCommitResponse { topics, ..Default::default() })
+    let count = topics.iter().map(|topic| topic.partitions.len()).sum();
+    sliced::respond(cx, OffsetCommitResponse { topics, ..Default::default() }, count)
 }
 
 /// Starts an OffsetDelete.
@@ -95,7 +152,7 @@ pub fn delete(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let mut request = request.into_owned();
     let mut rejected = Vec::new();
     request.topics.retain_mut(|topic| {
-        let (count, code) = match known(cx, &topic.name) {
+        let (count, code) = match known(&*cx.node, cx.client, &topic.name) {
             Ok((_, count)) => (count, ErrorCode::UnknownTopicOrPartition),
             Err(code) => (0, code),
         };
@@ -134,12 +191,11 @@ fn deleted(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
 }
 
 /// Returns the id and partition count of a topic on which the client has Read.
-fn known(cx: &Cx<'_>, name: &str) -> Result<(Uuid, i32), ErrorCode> {
-    if !cx.client.allows(cx.node, AclOperation::Read, ResourceType::Topic, name) {
+fn known(node: &impl Topics, client: &Client, name: &str) -> Result<(Uuid, i32), ErrorCode> {
+    if !client.allows(node, AclOperation::Read, ResourceType::Topic, name) {
         return Err(ErrorCode::TopicAuthorizationFailed);
     }
-    let topic = cx.node.topic_named(name).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    Ok((topic.id, topic.partitions))
+    node.find(name).ok_or(ErrorCode::UnknownTopicOrPartition)
 }
 
 /// Appends `more` to `topics`, merging the partitions of topics that are in both.

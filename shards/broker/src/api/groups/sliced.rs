@@ -1,15 +1,15 @@
 //! Requests that name any number of groups: the describes of all types, DeleteGroups and OffsetFetch.
 //!
-//! The groups go to their coordinators one slice at a time, a millisecond apart, so that other clients of the
+//! The groups go to their coordinators one slice in each step (`budget.rs`), so that other clients of the
 //! shards are served in between. A slice shrinks when its responses are large. A large request is decoded in
 //! a job, and a large response is encoded in one. An ordinary request is one slice and needs neither a job
-//! nor a timer.
+//! nor a step.
 //!
 //! Invariant: responses are collected in the order of the request.
 
 use bytes::BytesMut;
 use coordinator::{Request, Response};
-use protocol::{Message, Mono};
+use protocol::Message;
 
 use super::{Part, route};
 use crate::api::waiting::Wait;
@@ -17,9 +17,8 @@ use crate::api::{Cx, Outcome};
 use crate::messages::coordinator::DecodedGroups;
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::request_head::RequestHead;
+use crate::messages::timer::Timer;
 
-/// The slice size until a response shows how large the groups are.
-const FIRST_SLICE_COUNT: usize = 32;
 /// The approximate bytes per entry in a request.
 const ENTRY_SIZE: usize = 8;
 
@@ -40,8 +39,8 @@ pub trait Collector: Send {
 /// A request in progress.
 pub struct Sliced {
     pub head: RequestHead,
-    /// When the next slice starts, while none is in flight.
-    pub resume_at: Option<Mono>,
+    /// No slice is in flight, and the next one waits for its step.
+    pub is_deferred: bool,
     collector: Box<dyn Collector>,
     remaining: std::vec::IntoIter<Request>,
     includes_operations: bool,
@@ -67,21 +66,21 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut, decode: Decode, collector: Box<dyn
     let slices = cx.node.identity.slices;
     let sliced = Box::new(Sliced {
         head: cx.head,
-        resume_at: None,
+        is_deferred: false,
         collector,
         remaining: Vec::new().into_iter(),
         includes_operations: false,
         slice: Vec::new(),
         missing_count: 0,
-        next_slice_count: slices.request_groups_count.min(FIRST_SLICE_COUNT),
+        next_slice_count: slices.step_count,
         entries_count: 0,
     });
     let request = cx.request;
     let version = cx.head.version;
-    if body.len() <= slices.response_entries_count * ENTRY_SIZE {
+    if body.len() <= slices.inline_entries_count * ENTRY_SIZE {
         return on_decoded(cx, sliced, decode(&body, version));
     }
-    cx.effects.job(JobQueue::Compute, move |_| {
+    cx.effects.job(JobQueue::Large, move |_| {
         JobResult::GroupsDecoded(request, decode(&body, version).map(Box::new))
     });
     cx.wait(Wait::Groups(sliced))
@@ -96,7 +95,7 @@ pub fn on_decoded(cx: &mut Cx<'_>, mut sliced: Box<Sliced>, decoded: Option<Deco
 
 /// Sends the next groups to their coordinators.
 pub fn send_slice(cx: &mut Cx<'_>, mut sliced: Box<Sliced>) -> Outcome {
-    sliced.resume_at = None;
+    sliced.is_deferred = false;
     for request in sliced.remaining.by_ref().take(sliced.next_slice_count) {
         let Some(part) = sliced.collector.check(cx, request) else { continue };
         let response = route(cx, sliced.slice.len() as u32, part);
@@ -118,9 +117,10 @@ pub fn on_slice_complete(cx: &mut Cx<'_>, mut sliced: Box<Sliced>) -> Outcome {
     }
     let slices = cx.node.identity.slices;
     let last = sliced.next_slice_count;
-    let fitting = last * slices.response_entries_count / count.max(1);
-    sliced.next_slice_count = fitting.min(2 * last).clamp(1, slices.request_groups_count);
-    sliced.resume_at = Some(cx.now.mono.after_ms(1));
+    let fitting = last * slices.inline_entries_count / count.max(1);
+    sliced.next_slice_count = fitting.min(2 * last).clamp(1, slices.step_count);
+    sliced.is_deferred = true;
+    cx.node.steps.push_back(Timer::Request(cx.request));
     cx.node.metrics.deferred.request_slices += 1;
     cx.wait(Wait::Groups(sliced))
 }
@@ -131,14 +131,14 @@ pub fn respond<M: Message<'static> + Send + 'static>(
     mut message: M,
     entries_count: usize,
 ) -> Outcome {
-    if entries_count <= cx.node.identity.slices.response_entries_count {
+    if entries_count <= cx.node.identity.slices.inline_entries_count {
         return cx.respond(message);
     }
     cx.node.metrics.deferred.responses += 1;
     message.set_throttle_time_ms(cx.client.throttle_ms());
     let api = cx.node.metrics.api(cx.head.key);
     message.each_error_code(&mut |code| api.record_error_code(code));
-    cx.respond_from_job(JobQueue::Compute, move |_, out, version| message.encode(out, version))
+    cx.respond_from_job(JobQueue::Large, move |_, out, version| message.encode(out, version))
 }
 
 fn entries_count(response: &Response) -> usize {

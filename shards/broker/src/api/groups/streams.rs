@@ -139,11 +139,11 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     cx.node.metrics.api(cx.head.key).record_error_code(result.response.error_code);
     result.response.throttle_time_ms = cx.client.throttle_ms();
     // Copying 64 bytes costs about as much as encoding one entry of another response.
-    if result.endpoints_size() <= 64 * cx.node.identity.slices.response_entries_count {
+    if result.endpoints_size() <= 64 * cx.node.identity.slices.inline_entries_count {
         return encode(&mut cx.effects.bytes, cx.head, |out, version| result.encode(out, version));
     }
     cx.node.metrics.deferred.responses += 1;
-    cx.respond_from_job(JobQueue::Compute, move |_, out, version| result.encode(out, version))
+    cx.respond_from_job(JobQueue::Large, move |_, out, version| result.encode(out, version))
 }
 
 /// Starts creating the internal topics if the member is authorized to create all of them. Returns a status

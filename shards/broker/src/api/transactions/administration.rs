@@ -121,7 +121,7 @@ fn listed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     });
     let Some(pattern) = pattern else { return cx.respond(all) };
     all.throttle_time_ms = cx.client.throttle_ms();
-    cx.respond_from_job(JobQueue::Long, move |_, out, version| {
+    cx.respond_from_job(JobQueue::Large, move |_, out, version| {
         all.transaction_states.retain(|state| pattern.matches(&state.transactional_id));
         all.encode(out, version)
     })

@@ -33,8 +33,6 @@ use crate::turn::Turn;
 /// `min.insync.replicas` a coordinator may take long to load, and most blocked producers belong to other
 /// coordinators.
 const PARTIAL_MS: i64 = 10_000;
-/// The markers sent in one turn.
-const SLICE_COUNT: usize = 200;
 
 /// A transaction of a partition of this core, and the marker that would abort it.
 type Doubt = (PartitionKey, PendingMarker);
@@ -123,15 +121,16 @@ impl Coordinators {
             }
         }
         let now = turn.now.mono;
-        let mut left = SLICE_COUNT;
+        let step_count = turn.node.identity.slices.step_count;
+        let mut left = step_count;
         let is_due = |_: &Token, (_, retry): &mut (Doubt, Option<Mono>)| {
             let is_due = left > 0 && retry.is_some_and(|at| at <= now);
             left -= usize::from(is_due);
             is_due
         };
         let due: Vec<_> = self.in_doubt.ending.extract_if(.., is_due).collect();
-        if due.len() == SLICE_COUNT {
-            turn.node.timers.insert(now, Timer::RetryVerification);
+        if due.len() == step_count {
+            turn.node.steps.push_back(Timer::RetryVerification);
         }
         due.into_iter().for_each(|(_, (doubt, _))| self.end_in_doubt(turn, doubt));
     }

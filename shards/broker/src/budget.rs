@@ -1,0 +1,88 @@
+//! The one limit on a turn's deferred work: expired timers, maintenance, loading, and the later slices of
+//! wide requests.
+//!
+//! Such work is a queue of short *steps*, which run after the requests of a pass. Once the budget is spent,
+//! the rest continues in the next turn, after that turn's requests. A turn with due work runs at least one
+//! step.
+
+use protocol::Mono;
+
+use crate::timing::trace::Span;
+
+/// What a turn may always spend.
+const ALLOWANCE_NS: u64 = 250_000;
+/// The least that a step costs. The simulator's clock stands still in a turn, so there the budget counts
+/// steps.
+const STEP_NS_MIN: u64 = 500;
+
+/// The time that one turn has spent on steps.
+#[derive(Clone, Copy, Debug)]
+pub struct Budget {
+    began: Mono,
+    allowance_ns: u64,
+    spent_ns: u64,
+}
+
+impl Budget {
+    /// For the turn that begins at this time.
+    #[inline]
+    #[must_use]
+    pub fn new(began: Mono) -> Self {
+        Self { began, allowance_ns: ALLOWANCE_NS, spent_ns: 0 }
+    }
+
+    /// Two steps, so that a simulation interrupts all deferred work.
+    #[must_use]
+    pub fn tiny(began: Mono) -> Self {
+        Self { allowance_ns: 2 * STEP_NS_MIN, ..Self::new(began) }
+    }
+
+    pub fn spend(&mut self, step_ns: u64) {
+        self.spent_ns += step_ns.max(STEP_NS_MIN);
+    }
+
+    /// A turn that is long from its requests allows half of their time instead. So deferred work gets a third
+    /// of a saturated shard, and a coordinator loads in time there too.
+    #[inline]
+    #[must_use]
+    pub fn is_spent(&self, now: Mono) -> bool {
+        let requests_ns = Span::new(self.began, now).ns().saturating_sub(self.spent_ns);
+        self.spent_ns >= self.allowance_ns.max(requests_ns / 2)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The steps of `step_ns` that fit in a turn whose requests have taken `requests_ns`.
+    fn steps_count(requests_ns: u64, step_ns: u64) -> u64 {
+        let mut budget = Budget::new(Mono(0));
+        let mut count = 0;
+        while !budget.is_spent(Mono(requests_ns + count * step_ns)) {
+            budget.spend(step_ns);
+            count += 1;
+        }
+        count
+    }
+
+    #[test]
+    fn quiet_turn_spends_its_allowance() {
+        assert_eq!(steps_count(0, 50_000), 5);
+    }
+
+    #[test]
+    fn step_that_exceeds_the_budget_still_runs() {
+        assert_eq!(steps_count(0, 9_000_000), 1);
+    }
+
+    #[test]
+    fn saturated_turn_spends_half_the_time_of_its_requests() {
+        assert_eq!(steps_count(4_000_000, 50_000), 40);
+    }
+
+    #[test]
+    fn steps_are_counted_if_the_clock_stands_still() {
+        assert_eq!(steps_count(0, 0), 500);
+    }
+}

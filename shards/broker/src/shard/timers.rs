@@ -1,0 +1,77 @@
+//! Routes a shard's expired timers and other steps to their modules.
+
+use protocol::Now;
+
+use super::Shard;
+use crate::api::waiting::Wake;
+use crate::messages::effect::Effects;
+use crate::messages::timer::Timer;
+use crate::partitions::cx::Cx;
+use crate::tiered::Tiered;
+use crate::timing::slow::Task;
+
+impl Shard {
+    pub(super) fn on_timer(&mut self, now: Now, timer: Timer, effects: &mut Effects) {
+        match timer {
+            Timer::Request(request) => self.wake(now, request, Wake::Due, effects),
+            Timer::RetryVerification => {
+                let (coordinators, mut turn) = self.coordinators(now, effects);
+                coordinators.retry_verifications(&mut turn);
+                self.partitions.on_timer(&mut Cx { now, node: &mut self.node, effects }, timer);
+            }
+            Timer::Unmute(conn) => {
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.on_unmute_timer(&mut turn, conn);
+            }
+            // The end of this pass cancels the move.
+            Timer::ConnectionMove => {}
+            Timer::RetryShareState(number) => {
+                self.coordinators.persister.attempt(now.mono, &mut self.node, number)
+            }
+            Timer::SharePartition(token) => {
+                let (shares, mut turn) = self.shares(now, effects);
+                shares.on_partition_due(&mut turn, token);
+            }
+            Timer::CheckpointRetry(dir) => self.dirs.retry(now.mono, &mut self.node, dir, effects),
+            Timer::ShareWait(holder) => {
+                let (shares, mut turn) = self.shares(now, effects);
+                shares.on_wait_due(&mut turn, holder);
+            }
+            Timer::ShareWatch(holder) => {
+                let (shares, mut turn) = self.shares(now, effects);
+                shares.on_watch_due(&mut turn, holder);
+            }
+            Timer::ShareFetch(id) => {
+                let (shares, mut turn) = self.shares(now, effects);
+                shares.on_fetch_due(&mut turn, id);
+            }
+            Timer::StaleConfigs => {
+                if let Some(id) = self.node.stale_topics.first() {
+                    self.partitions.refresh_config(&mut Cx { now, node: &mut self.node, effects }, id);
+                }
+                if !self.node.stale_topics.is_empty() {
+                    self.node.steps.push_back(timer);
+                }
+            }
+            Timer::Tiered => self.with_tiered(now, effects, Tiered::on_timer),
+            Timer::Listings => {
+                let (coordinators, mut turn) = self.coordinators(now, effects);
+                coordinators.continue_listings(&mut turn);
+            }
+            Timer::Coordinator(key) => {
+                let (coordinators, mut turn) = self.coordinators(now, effects);
+                coordinators.on_timer(&mut turn, key);
+            }
+            timer => self.partitions.on_timer(&mut Cx { now, node: &mut self.node, effects }, timer),
+        }
+    }
+}
+
+/// What a slow request names as its cause, if it has waited for this step.
+pub(super) fn task_of(timer: Timer) -> Task {
+    match timer {
+        Timer::Coordinator(_) | Timer::Listings => Task::Coordinators,
+        Timer::StaleConfigs => Task::Metadata,
+        _ => Task::Timers,
+    }
+}
