@@ -12,13 +12,18 @@ use it::folder::Folder;
 use it::node::Node;
 use it::script::{self, Runner};
 use it::tools::{DISPATCH, NODE, plain, words};
+use std::path::Path;
 use std::time::Duration;
+
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Copy)]
 enum Mode {
     Record,
+    /// Kafka's tools.
     OnCorelog,
-    /// Kafka's controller acknowledges a change before the broker applies it, so queries are retried.
+    /// Our tools. Kafka's controller acknowledges a change before the broker applies it, so queries are
+    /// retried.
     OnKafka,
 }
 
@@ -79,16 +84,14 @@ fn scripts(report: &mut Report, only: &[&str], program: &[&str], node: &Node, mo
         let _members = it::tools::members(&name, node);
         let words = words(node, &folder);
         let runner = Runner { program, folder: &folder, words: &words, plain };
-        let timeout = match mode {
+        let compare = match mode {
             Mode::Record => {
                 script::record(&file, &runner);
                 continue;
             }
-            Mode::OnCorelog => Duration::ZERO,
-            Mode::OnKafka => Duration::from_secs(30),
+            Mode::OnCorelog => script::compare,
+            Mode::OnKafka => |file: &Path, runner: &Runner| script::compare_ours(file, runner, RETRY_TIMEOUT),
         };
-        report.check(&name, || {
-            script::compare_with_retries(&file, &runner, timeout).map_or(Ok(String::new()), Err)
-        });
+        report.check(&name, || compare(&file, &runner).map_or(Ok(String::new()), Err));
     }
 }

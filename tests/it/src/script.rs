@@ -4,7 +4,8 @@
 //! A script is text: a line `$ WORDS` is a command, what follows up to the next one is its output, each line
 //! led by `out: ` or `err: `, and `exit N` when that is not 0. `UUID` stands for a random id, and each `Word`
 //! of the caller for its value. Lines that begin with `< ` are the next command's input. Lines that begin
-//! with `! ` are run by a shell and print nothing. `#` begins a comment.
+//! with `! ` are run by a shell and print nothing. `#` begins a comment. Where our tool follows a later
+//! Kafka, its whole output follows the recorded one, each line led by `ours: `.
 //!
 //! With `CORELOG_RECORD` set to a command, `check` runs that one in place of the tested one and rewrites the
 //! file.
@@ -46,19 +47,44 @@ pub fn compare(file: &Path, runner: &Runner) -> Option<String> {
 
 /// Like `compare`, but retries a `--describe` or `--list` whose output differs, for up to `timeout`.
 pub fn compare_with_retries(file: &Path, runner: &Runner, timeout: Duration) -> Option<String> {
-    let (expected, actual) = perform(file, runner, timeout);
-    (actual != expected).then(|| difference(&expected, &actual))
+    compare_text(&read(file), runner, timeout)
+}
+
+/// Like `compare_with_retries`, but a command's `ours: ` lines replace its recorded output.
+pub fn compare_ours(file: &Path, runner: &Runner, timeout: Duration) -> Option<String> {
+    compare_text(&with_our_output(&read(file)), runner, timeout)
 }
 
 /// Runs a script and rewrites it with the actual output.
 pub fn record(file: &Path, runner: &Runner) {
-    let (_, actual) = perform(file, runner, Duration::ZERO);
+    let actual = perform(&read(file), runner, Duration::ZERO);
     std::fs::write(file, actual).expect("the repository is writable");
 }
 
-/// Returns the script with its expected output and with its actual output.
-fn perform(file: &Path, runner: &Runner, timeout: Duration) -> (String, String) {
-    let expected = std::fs::read_to_string(file).expect("the script is part of the repository");
+fn read(file: &Path) -> String {
+    std::fs::read_to_string(file).expect("the script is part of the repository")
+}
+
+fn compare_text(expected: &str, runner: &Runner, timeout: Duration) -> Option<String> {
+    let actual = perform(expected, runner, timeout);
+    (actual != expected).then(|| difference(expected, &actual))
+}
+
+const OURS: &str = "ours: ";
+
+fn with_our_output(script: &str) -> String {
+    let mut lines: Vec<&str> = Vec::new();
+    for line in script.split_inclusive('\n') {
+        while line.starts_with(OURS) && lines.last().is_some_and(|last| is_output(last)) {
+            lines.pop();
+        }
+        lines.push(line);
+    }
+    lines.into_iter().map(|line| line.trim_prefix(OURS)).collect()
+}
+
+/// Returns the script with its actual output.
+fn perform(expected: &str, runner: &Runner, timeout: Duration) -> String {
     let mut input = String::new();
     let mut actual = String::new();
     for line in expected.lines() {
@@ -86,17 +112,20 @@ fn perform(file: &Path, runner: &Runner, timeout: Duration) -> (String, String) 
                 .expect("sh is installed");
             assert!(done.success(), "{shell}");
             actual += &format!("{line}\n");
-        } else if line.is_empty() || line.starts_with('#') {
+        } else if line.is_empty() || line.starts_with('#') || line.starts_with(OURS) {
             actual += &format!("{line}\n");
         }
     }
-    (expected, actual)
+    actual
 }
 
 /// Returns the output lines that `script` begins with.
 fn leading_output(script: &str) -> String {
-    let is_output = |line: &&str| ["out:", "err:", "exit "].iter().any(|lead| line.starts_with(lead));
-    script.split_inclusive('\n').take_while(is_output).collect()
+    script.split_inclusive('\n').take_while(|line| is_output(line)).collect()
+}
+
+fn is_output(line: &str) -> bool {
+    ["out:", "err:", "exit "].iter().any(|lead| line.starts_with(lead))
 }
 
 fn run(line: &str, input: &str, runner: &Runner) -> String {

@@ -11,6 +11,7 @@ pub mod reset;
 use crate::cli::options::{COMMAND_CONFIG, Opt, Options};
 use crate::cli::{EarlyExit, Outcome, given};
 use crate::commands::group_tools;
+use crate::commands::streams_groups;
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::groups::{Commits, Described, Listed};
 use kafka_client::admin::offsets::{LATEST, Offsets, PartitionName};
@@ -438,7 +439,20 @@ fn reset_offsets(
     }
     let from_file = reset::read(options, &groups)?;
     let described = cluster.describe_groups(&groups);
+    let is_unknown = |id: &&String| described[*id].as_ref().is_err_and(|it| it.is("GroupIdNotFound"));
+    let unknown = Vec::from_iter(groups.iter().filter(is_unknown));
+    let of_streams = streams_groups::select(cluster, &unknown).map_err(Exception::wrapped)?;
     for group in groups {
+        // The coordinator would accept the commit, and the application's state would no longer match its
+        // offsets (KAFKA-20454).
+        if of_streams.contains(&group) {
+            let why = format!(
+                "Group '{group}' is a streams group. Use kafka-streams-groups.sh to reset its offsets."
+            );
+            print_error(streams, &why)?;
+            plans.push((group, Vec::new()));
+            continue;
+        }
         let state = match described[&group].clone() {
             Ok(described) => described.state,
             Err(exception) if exception.is("GroupIdNotFound") => "Dead".to_owned(),

@@ -44,13 +44,21 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     writeln!(streams.out, "Executing records delete operation")?;
     let deleted = cluster.delete_records(&wanted)?;
     writeln!(streams.out, "Records delete operation completed:")?;
+    let mut failed = Vec::new();
     for (name, _) in &wanted {
         let shown = shown(name);
         match deleted.get(name) {
             Some(Ok(start)) => writeln!(streams.out, "partition: {shown}\tlow_watermark: {start}")?,
-            Some(Err(exception)) => writeln!(streams.out, "partition: {shown}\terror: {exception}")?,
+            Some(Err(exception)) => {
+                writeln!(streams.out, "partition: {shown}\terror: {exception}")?;
+                failed.push(shown);
+            }
             None => {}
         }
+    }
+    if !failed.is_empty() {
+        let why = format!("Failed to delete records for partitions [{}]", failed.join(", "));
+        return Err(Exception::new(ADMIN_COMMAND_FAILED, why).into());
     }
     Ok(0)
 }

@@ -77,11 +77,13 @@ pub static TOOL: Tool = Tool {
         Opt::flag(&["unavailable-partitions"], "With --describe: only partitions without a live leader."),
         Opt::flag(
             &["under-min-isr-partitions"],
-            "With --describe: only partitions whose ISR is smaller than min.insync.replicas.",
+            "With --describe: only partitions whose ISR is smaller than min.insync.replicas, capped at the \
+             replica count.",
         ),
         Opt::flag(
             &["at-min-isr-partitions"],
-            "With --describe: only partitions whose ISR size equals min.insync.replicas.",
+            "With --describe: only partitions whose ISR size equals min.insync.replicas, capped at the \
+             replica count.",
         ),
         Opt::flag(&["topics-with-overrides"], "With --describe: only topics with non-default configs."),
         Opt::flag(&["if-exists"], "Succeed even when no topic matches."),
@@ -243,13 +245,9 @@ fn configs(given: &[String]) -> Result<Vec<(String, String)>, Exception> {
     let mut out: Vec<(String, String)> = Vec::new();
     for text in given {
         let parts: Vec<&str> = text.split('=').map(str::trim).collect();
-        // Java's `split` drops trailing empty strings, so an empty value is invalid too.
         let [name, value] = parts[..] else {
             return Err(Exception::argument(INVALID_CONFIG));
         };
-        if value.is_empty() {
-            return Err(Exception::argument(INVALID_CONFIG));
-        }
         out.retain(|(known, _)| known != name);
         out.push((name.to_owned(), value.to_owned()));
     }
@@ -483,6 +481,8 @@ impl Report<'_> {
         let isr = partition.isr.len();
         let least = self.configs.iter().find(|config| config.name == "min.insync.replicas");
         let least = least.and_then(|config| config.value.as_deref()?.parse().ok()).unwrap_or(1);
+        // A broker asks for no more replicas than the partition has (KAFKA-21377).
+        let least = partition.replicas.len().min(least);
         let requested = |report: &str, holds: bool| holds && self.options.has(report);
         self.has_heads()
             || requested("under-replicated-partitions", factor(partition, moved) > isr)

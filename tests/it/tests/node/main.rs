@@ -33,6 +33,7 @@ mod stock_config;
 mod storage_tool;
 mod tiered;
 mod tool_costs;
+mod tool_fixes;
 mod tools;
 mod transactions;
 mod volume;

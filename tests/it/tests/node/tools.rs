@@ -5,6 +5,7 @@ use it::folder::Folder;
 use it::node::Node;
 use it::script::{self, Runner};
 use it::tools::{DISPATCH, NODE, members, plain, scripts, words};
+use std::time::Duration;
 
 #[test]
 fn tool_output_matches_that_of_kafkas_tools() {
@@ -18,7 +19,7 @@ fn tool_output_matches_that_of_kafkas_tools() {
     for file in scripts() {
         let name = file.file_stem().and_then(|name| name.to_str()).unwrap_or_default();
         let _members = members(name, &node);
-        let difference = script::compare(&file, &runner);
+        let difference = script::compare_ours(&file, &runner, Duration::ZERO);
         differences += &difference.map_or(String::new(), |text| format!("{name} {text}\n"));
     }
     assert!(differences.is_empty(), "{differences}");

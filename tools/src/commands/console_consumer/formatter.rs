@@ -138,7 +138,7 @@ fn coordinator(
         .map_or("null".to_owned(), |(version, data)| format!("{{\"version\":{version},\"data\":{data}}}"));
     let type_id = read.type_id;
     let key = read.key;
-    write!(out, "{{\"key\":{{\"type\":{type_id},\"data\":{key}}},\"value\":{value}}}")?;
+    writeln!(out, "{{\"key\":{{\"type\":{type_id},\"data\":{key}}},\"value\":{value}}}")?;
     Ok(())
 }
 
@@ -478,13 +478,13 @@ mod tests {
         assert_eq!(
             written("OffsetsMessageFormatter", offset(), Some(value.into())),
             "{\"key\":{\"type\":1,\"data\":{\"group\":\"g\",\"topic\":\"t\",\"partition\":1}},\"value\":{\"version\":3,\
-             \"data\":{\"offset\":7,\"leaderEpoch\":-1,\"metadata\":\"\",\"commitTimestamp\":8}}}"
+             \"data\":{\"offset\":7,\"leaderEpoch\":-1,\"metadata\":\"\",\"commitTimestamp\":8}}}\n"
         );
         assert_eq!(written("GroupMetadataMessageFormatter", offset(), None), "");
         let group = || Key::from(GroupMetadataKey { group: "g".into() });
         assert_eq!(
             written("GroupMetadataMessageFormatter", group(), None),
-            "{\"key\":{\"type\":2,\"data\":{\"group\":\"g\"}},\"value\":null}"
+            "{\"key\":{\"type\":2,\"data\":{\"group\":\"g\"}},\"value\":null}\n"
         );
         assert_eq!(written("OffsetsMessageFormatter", group(), None), "");
     }

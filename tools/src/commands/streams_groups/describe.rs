@@ -1,6 +1,6 @@
 //! The four views of `streams-groups --describe`, in the columns of Kafka's tool.
 
-use super::{Group, KIND, describe_groups};
+use super::{Group, KIND, describe_groups, is_read};
 use crate::Streams;
 use crate::cli::Outcome;
 use crate::cli::options::Options;
@@ -14,7 +14,9 @@ use kafka_client::admin::streams_groups::active_partitions;
 use kafka_client::cluster::{Cluster, find_topic};
 use kafka_client::failure::Exception;
 use kafka_client::hashed;
-use protocol::client::streams_group_describe::{Assignment, TopologyDescription, TopologyDescriptionNode};
+use protocol::client::streams_group_describe::{
+    Assignment, TopologyDescription, TopologyDescriptionNode, TopologyDescriptionSubtopology,
+};
 use std::collections::BTreeSet;
 
 pub(super) fn run(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Outcome {
@@ -24,10 +26,13 @@ pub(super) fn run(options: &Options, cluster: &mut Cluster, streams: &mut Stream
     let ids = KIND.chosen(options, cluster)?;
     let groups = describe_groups(cluster, &ids, options.has("topology"));
     let has_offsets = !["topology", "state", "members"].iter().any(|view| options.has(view));
-    let active = groups.values().flatten().filter(|group| has_offsets && !group.members.is_empty());
-    let positions = Positions::load(cluster, &Vec::from_iter(active))?;
+    let positions =
+        Positions::load(cluster, &Vec::from_iter(groups.values().flatten().filter(|_| has_offsets)))?;
     for id in ids {
         let group = groups[&id].clone().map_err(Exception::executed)?;
+        if group.group_state == "Empty" && !options.has("topology") {
+            streams.note(&format!("\nStreams group '{id}' has no active members.\n"));
+        }
         let text = if options.has("topology") {
             let Some(description) = &group.topology_description else {
                 let why = match group.topology_description_status {
@@ -43,16 +48,13 @@ pub(super) fn run(options: &Options, cluster: &mut Cluster, streams: &mut Stream
             };
             graph(description) + "\n"
         } else if options.has("state") {
-            if group.group_state == "Empty" {
-                print_error(streams, &format!("Streams group '{id}' has no active members."))?;
-            }
             state(&group, group_tools::coordinator(cluster, &id, " ")?, is_verbose)
+        } else if has_offsets {
+            offsets(cluster, &positions, &group, is_verbose)?
         } else if group.members.is_empty() {
             continue;
-        } else if options.has("members") {
-            members(&group, is_verbose)
         } else {
-            offsets(cluster, &positions, &group, is_verbose)?
+            members(&group, is_verbose)
         };
         streams.out.write_all(text.as_bytes())?;
     }
@@ -142,7 +144,13 @@ impl Positions {
         if groups.is_empty() {
             return Ok(Self::default());
         }
-        let mut partitions = BTreeSet::from_iter(groups.iter().flat_map(|group| read_partitions(group)));
+        let committed =
+            cluster.committed_of_each(&Vec::from_iter(groups.iter().map(|group| &group.group_id)));
+        let mut partitions =
+            BTreeSet::from_iter(groups.iter().flat_map(|group| read_partitions(group, &committed)));
+        if partitions.is_empty() {
+            return Ok(Self { committed, ..Self::default() });
+        }
         let names = BTreeSet::from_iter(partitions.iter().map(|(topic, _)| topic.as_str()));
         let topics = cluster.topics(Some(&Vec::from_iter(names)))?;
         partitions.retain(|(name, index)| {
@@ -156,17 +164,18 @@ impl Positions {
         };
         let starts = at(EARLIEST);
         let ends = at(LATEST);
-        let committed =
-            cluster.committed_of_each(&Vec::from_iter(groups.iter().map(|group| &group.group_id)));
         Ok(Self { starts, ends, committed })
     }
 }
 
-fn read_partitions(group: &Group) -> BTreeSet<PartitionName> {
-    group.members.iter().flat_map(|member| active_partitions(group, member)).collect()
+/// The partitions that an active task reads, and those of the topology with a committed offset (KAFKA-21591).
+fn read_partitions(group: &Group, committed: &ByName<Commits>) -> BTreeSet<PartitionName> {
+    let committed = committed[&*group.group_id].iter().flat_map(Commits::keys);
+    let committed = committed.filter(|(topic, _)| is_read(group, topic)).cloned();
+    group.members.iter().flat_map(|member| active_partitions(group, member)).chain(committed).collect()
 }
 
-/// A row for each partition that an active task reads.
+/// A row for each partition that the group reads. Empty if there is none.
 fn offsets(
     cluster: &mut Cluster,
     positions: &Positions,
@@ -174,7 +183,7 @@ fn offsets(
     is_verbose: bool,
 ) -> Result<String, Exception> {
     let mut bounds = Vec::new();
-    for name in read_partitions(group) {
+    for name in read_partitions(group, &positions.committed) {
         let (Some(start), Some(end)) = (positions.starts.get(&name), positions.ends.get(&name)) else {
             continue;
         };
@@ -191,6 +200,9 @@ fn offsets(
     let buckets = hashed::buckets_grown_to(bounds.len());
     hashed::sort(&mut bounds, buckets, |((topic, index), ..)| hashed::partition(topic, *index));
     let committed = positions.committed[&*group.group_id].clone().map_err(Exception::wrapped)?;
+    if bounds.is_empty() {
+        return Ok(String::new());
+    }
     let rows = bounds.into_iter().map(|(name, start, end)| {
         let at = committed.get(&name);
         [
@@ -227,11 +239,23 @@ fn graph(description: &TopologyDescription<'_>) -> String {
         let lines: String = nodes.iter().map(|it| format!("    {}\n", node(it, nodes))).collect();
         text += &format!("   Sub-topology: {title}\n{lines}\n");
     };
-    for subtopology in &description.subtopologies {
-        add(subtopology.subtopology_id.to_string(), &subtopology.nodes.iter().collect::<Vec<_>>());
-    }
-    for (id, store) in (description.subtopologies.len()..).zip(&description.global_stores) {
-        add(format!("{id} for global store (will not generate tasks)"), &[&store.source, &store.processor]);
+    // Kafka Streams numbers subtopologies and global stores together, and sends only the former's numbers
+    // (KAFKA-21251).
+    let number =
+        |subtopology: &TopologyDescriptionSubtopology<'_>| subtopology.subtopology_id.parse::<i32>().ok();
+    let taken = BTreeSet::from_iter(description.subtopologies.iter().filter_map(number));
+    let mut stores = (0..).filter(|id| !taken.contains(id)).zip(&description.global_stores).peekable();
+    for subtopology in description.subtopologies.iter().map(Some).chain([None]) {
+        let is_next = |id: i32| subtopology.is_none_or(|it| number(it).is_some_and(|own| id < own));
+        while let Some((id, store)) = stores.next_if(|(id, _)| is_next(*id)) {
+            add(
+                format!("{id} for global store (will not generate tasks)"),
+                &[&store.source, &store.processor],
+            );
+        }
+        if let Some(subtopology) = subtopology {
+            add(subtopology.subtopology_id.to_string(), &subtopology.nodes.iter().collect::<Vec<_>>());
+        }
     }
     text
 }
@@ -263,7 +287,27 @@ fn node(node: &TopologyDescriptionNode<'_>, all: &[&TopologyDescriptionNode<'_>]
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::client::streams_group_describe::TopologyDescriptionSubtopology;
+    use protocol::client::streams_group_describe::TopologyDescriptionGlobalStore;
+
+    #[test]
+    fn global_stores_get_the_numbers_that_no_subtopology_has() {
+        let titles = |ids: &[&'static str], stores_count: usize| {
+            let subtopology = |id: &&'static str| TopologyDescriptionSubtopology {
+                subtopology_id: (*id).into(),
+                nodes: Vec::new(),
+            };
+            let text = graph(&TopologyDescription {
+                subtopologies: ids.iter().map(subtopology).collect(),
+                global_stores: vec![TopologyDescriptionGlobalStore::default(); stores_count],
+            });
+            let titles = text.lines().filter_map(|line| line.strip_prefix("   Sub-topology: "));
+            Vec::from_iter(titles).join(" ").replace(" for global store (will not generate tasks)", "g")
+        };
+        assert_eq!(titles(&["1"], 1), "0g 1");
+        assert_eq!(titles(&["0", "2", "5"], 4), "0 1g 2 3g 4g 5 6g");
+        assert_eq!(titles(&["named", "1"], 2), "named 0g 1 2g");
+        assert_eq!(titles(&["0", "1"], 1), "0 1 2g");
+    }
 
     #[test]
     fn topology_description_lists_the_predecessors_and_successors_of_each_node() {

@@ -2,15 +2,15 @@
 //! their offsets.
 //!
 //! Invariant: a topic is deleted as internal only if `--delete-internal-topic` names it, or if the topology
-//! lists it as a changelog or repartition topic and Kafka Streams would have named it so. A group whose reset
-//! is rejected keeps its topics.
+//! lists it as a changelog or repartition topic and Kafka Streams would have named it so.
 
 mod describe;
+mod reset_offsets;
 
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::cli::{EarlyExit, Outcome};
 use crate::commands::consumer_groups::{self, print_error, reset};
-use crate::commands::group_tools::{self, Kind, columns, usage};
+use crate::commands::group_tools::{self, Kind, usage};
 use crate::commands::streams_application_reset::is_streams_internal;
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::batches::{ByName, NAMES_COUNT_MAX, only};
@@ -19,8 +19,8 @@ use kafka_client::admin::offsets::PartitionName;
 use kafka_client::admin::streams_groups::subtopologies;
 use kafka_client::cluster::{Cluster, Route};
 use kafka_client::failure::Exception;
-use kafka_client::hashed;
 use protocol::client::streams_group_describe::{DescribedGroup, StreamsGroupDescribeRequest};
+use std::collections::BTreeSet;
 
 pub static TOOL: Tool = Tool {
     name: "streams-groups",
@@ -44,7 +44,7 @@ pub static TOOL: Tool = Tool {
             &["reset-offsets"],
             "Change the committed offsets of a group that has no members. Needs a target (--to-*, \
              --by-duration, --shift-by or --from-file), a scope (--input-topic or --all-input-topics), and \
-             --dry-run or --execute.",
+             --dry-run or --execute. Exits with 1 if no group gets new offsets.",
         ),
         Opt::flag(&["delete-offsets"], "Delete the committed offsets of --group for its input topics."),
         Opt::text(&["group"], "id", "A group id, which is the application.id. Repeatable.").repeated(),
@@ -55,7 +55,7 @@ pub static TOOL: Tool = Tool {
             "Topic whose offsets are reset or deleted, optionally with partitions. Repeatable.",
         )
         .repeated(),
-        Opt::flag(&["all-input-topics"], "Every source topic for which the group has committed offsets."),
+        Opt::flag(&["all-input-topics"], "Every source topic of the topology."),
         group_tools::MEMBERS,
         group_tools::OFFSETS,
         group_tools::STATE,
@@ -72,7 +72,7 @@ pub static TOOL: Tool = Tool {
         reset::BY_DURATION,
         reset::TO_EARLIEST,
         reset::TO_LATEST,
-        reset::TO_CURRENT,
+        Opt::flag(&["to-current"], "Keep the committed offsets. Partitions without one are skipped."),
         reset::SHIFT_BY,
         Opt::text(
             &["delete-internal-topic"],
@@ -99,11 +99,11 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     check(options)?;
     let done = group_tools::connect(options).and_then(|mut cluster| {
         let done = match () {
+            () if options.has("reset-offsets") => return reset_offsets::run(options, &mut cluster, streams),
             () if options.has("describe") => return describe::run(options, &mut cluster, streams),
             () if options.has("list") => KIND.list(options, &mut cluster, streams),
             () if options.has("delete") => delete(options, &mut cluster, streams),
-            () if options.has("delete-offsets") => delete_offsets(options, &mut cluster, streams),
-            () => reset_offsets(options, &mut cluster, streams),
+            () => delete_offsets(options, &mut cluster, streams),
         };
         done.map(|()| 0)
     });
@@ -140,6 +140,7 @@ fn check(options: &Options) -> Result<(), EarlyExit> {
     if is_resetting {
         group_tools::check_execution(options)?;
         group_tools::require_any(options, "reset-offsets", &["all-groups", "group"])?;
+        options.exclude("all-input-topics", &["input-topic"])?;
         reset::check_scenarios(options)?;
     }
     if options.has("delete-all-internal-topics") {
@@ -189,8 +190,39 @@ fn describe_groups(cluster: &mut Cluster, ids: &[impl AsRef<str>], with_graph: b
     )
 }
 
+/// The ids among these that name a streams group.
+pub(crate) fn select(cluster: &mut Cluster, ids: &[&String]) -> Result<BTreeSet<String>, Exception> {
+    let mut selected = BTreeSet::new();
+    let mut unsupported = BTreeSet::new();
+    for (id, group) in describe_groups(cluster, ids, false) {
+        match group {
+            Ok(_) => _ = selected.insert(id),
+            Err(exception) if exception.is("GroupIdNotFound") => {}
+            Err(exception) if exception.is("UnsupportedVersion") => _ = unsupported.insert(id),
+            Err(exception) => return Err(exception),
+        }
+    }
+    // Streams groups stay when `streams.version` is lowered. An old broker cannot filter its list by type.
+    if !unsupported.is_empty() {
+        let listed = cluster.list_groups(&[], &[])?.into_iter();
+        let listed = listed.filter(|group| group.kind.eq_ignore_ascii_case(KIND.name)).map(|group| group.id);
+        selected.extend(listed.filter(|id| unsupported.contains(id)));
+    }
+    Ok(selected)
+}
+
+fn source_topics(group: &Group) -> impl Iterator<Item = &str> {
+    subtopologies(group).flat_map(|it| &it.source_topics).map(|topic| &**topic)
+}
+
 fn is_source(group: &Group, topic: &str) -> bool {
-    subtopologies(group).any(|subtopology| subtopology.source_topics.iter().any(|source| source == topic))
+    source_topics(group).any(|source| source == topic)
+}
+
+/// Whether tasks read the topic, as a source or a repartition topic.
+fn is_read(group: &Group, topic: &str) -> bool {
+    let mut repartitioned = subtopologies(group).flat_map(|it| &it.repartition_source_topics);
+    is_source(group, topic) || repartitioned.any(|it| it.name == topic)
 }
 
 /// The partitions of source topics for which the group has committed an offset.
@@ -235,7 +267,7 @@ fn delete(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -
             .push((id.clone(), internal_topics(&groups[id].clone().map_err(Exception::executed)?, streams)?));
     }
     group_tools::delete(cluster, &mut results);
-    let deleted = std::collections::BTreeSet::from_iter(group_tools::deletable(&results));
+    let deleted = BTreeSet::from_iter(group_tools::deletable(&results));
     owned.retain(|(id, topics)| deleted.contains(id) && !topics.is_empty());
     let deleted = cluster.delete_each_topic(&Vec::from_iter(owned.iter().flat_map(|(_, topics)| topics)));
     let mut cleaned = Vec::new();
@@ -284,112 +316,4 @@ fn delete_offsets(
             input_partitions(cluster, id)?.iter().map(|(topic, index)| format!("{topic}:{index}")).collect();
     }
     consumer_groups::delete_offsets(cluster, id, &topics, streams)
-}
-
-fn reset_offsets(
-    options: &Options,
-    cluster: &mut Cluster,
-    streams: &mut Streams<'_>,
-) -> Result<(), EarlyExit> {
-    let mut ids = KIND.chosen(options, cluster)?;
-    let buckets = hashed::buckets_grown_to(ids.len());
-    hashed::sort(&mut ids, buckets, |id| hashed::text(id));
-    options.warn_of_repeats(&reset::SCENARIOS);
-    let from_file = reset::read(options, &ids)?;
-    let mut plans = Vec::new();
-    let mut reset_ids = Vec::new();
-    let mut rejected = Vec::new();
-    // A group may start meanwhile, and no commit fails if it has no offsets yet. So it is described late if
-    // topics are to be deleted.
-    let deletes_topics = options.has("delete-all-internal-topics") || options.has("delete-internal-topic");
-    let mut described = describe_groups(cluster, if deletes_topics { &[] } else { &ids[..] }, false);
-    for id in ids {
-        if deletes_topics {
-            described.extend(describe_groups(cluster, &[&id], false));
-        }
-        let group = match described[&id].clone() {
-            Err(exception) if exception.is("GroupIdNotFound") => None,
-            described => Some(described.map_err(Exception::wrapped)?),
-        };
-        let state = group.as_ref().map_or("Dead", |group| &group.group_state);
-        if !matches!(state, "Empty" | "Dead") {
-            reset::print_active_group_error(&id, state, streams)?;
-            plans.push((id, Vec::new()));
-            rejected.extend(group);
-            continue;
-        }
-        let partitions = partitions_to_reset(options, cluster, &id, streams)?;
-        let current = |cluster: &mut Cluster| reset::committed(cluster, &id);
-        let plan = reset::targets(options, cluster, &id, &partitions, current, from_file.get(&id), streams)?;
-        let has_no_offsets =
-            partitions.is_empty() && options.has("all-input-topics") && !options.has("from-file");
-        if plan.is_empty() && !has_no_offsets {
-            rejected.extend(group);
-        } else if options.has("execute") {
-            cluster.commit(&id, &plan)?;
-            match &group {
-                Some(group) if options.has("delete-all-internal-topics") => {
-                    delete_internal_topics(cluster, &id, &internal_topics(group, streams)?, streams)?;
-                }
-                Some(_) => reset_ids.push(id.clone()),
-                None => {}
-            }
-        }
-        plans.push((id, plan));
-    }
-    if let Some(id) = reset_ids.first() {
-        let mut named = options.values("delete-internal-topic").to_vec();
-        named.retain(|name| !rejected.iter().flat_map(listed_as_internal).any(|kept| kept == name));
-        delete_internal_topics(cluster, id, &named, streams)?;
-    }
-    if options.has("export") {
-        return Ok(writeln!(streams.out, "{}", reset::csv(&plans, options.values("group").len() == 1))?);
-    }
-    let rows = plans.iter().flat_map(|(id, plan)| {
-        plan.iter().map(|((topic, index), offset)| {
-            [id.clone(), topic.clone(), index.to_string(), offset.to_string()]
-        })
-    });
-    let table = columns([("GROUP", 30), ("TOPIC", 30), ("PARTITION", 10), ("NEW-OFFSET", 15)], &[], rows);
-    Ok(write!(streams.out, "\n{}", if plans.is_empty() { "" } else { &table })?)
-}
-
-fn partitions_to_reset(
-    options: &Options,
-    cluster: &mut Cluster,
-    id: &str,
-    streams: &mut Streams<'_>,
-) -> Result<Vec<PartitionName>, EarlyExit> {
-    match () {
-        () if options.has("all-input-topics") => Ok(input_partitions(cluster, id)?),
-        () if options.has("input-topic") => {
-            let partitions =
-                reset::partitions(cluster, options.values("input-topic")).map_err(reset::unwrapped)?;
-            reset::check(cluster, &partitions)?;
-            let committed = reset::committed(cluster, id)?;
-            if partitions.iter().all(|name| committed.contains_key(name)) {
-                return Ok(partitions);
-            }
-            print_error(streams, &format!("One or more topics are not part of the group '{id}'."))?;
-            Ok(Vec::new())
-        }
-        () if options.has("from-file") => Ok(Vec::new()),
-        () => usage("One of the reset scopes should be defined: --all-input-topics, --input-topic."),
-    }
-}
-
-fn delete_internal_topics(
-    cluster: &mut Cluster,
-    id: &str,
-    topics: &[String],
-    streams: &mut Streams<'_>,
-) -> Result<(), EarlyExit> {
-    let Some(exception) = cluster.delete_each_topic(topics).into_values().find_map(Result::err) else {
-        return Ok(());
-    };
-    let why = match exception.is("UnknownTopicOrPartition") {
-        true => "because the topics do not exist.".to_owned(),
-        false => format!("due to {exception}"),
-    };
-    print_error(streams, &format!("Deleting internal topics for group '{id}' failed {why}"))
 }
