@@ -16,7 +16,7 @@ use std::process::Command;
 use std::time::Duration;
 
 /// Set in the daemon's environment.
-const VARIABLE: &str = "CORELOG_DETACHED";
+pub(super) const VARIABLE: &str = "CORELOG_DETACHED";
 
 /// Returns the caller's exit code, or `None` if the daemon is still starting after `timeout`. Without `out`,
 /// the daemon's output goes to the caller's standard error until it has started.

@@ -11,6 +11,7 @@ mod retention_hold;
 pub mod signal;
 pub mod start_script;
 mod state_reports;
+pub mod supervisor;
 mod systemd;
 mod thread_dump;
 
@@ -19,7 +20,9 @@ use crate::services::{self, Host};
 use crate::settings::{Settings, config_warnings, environment};
 use crate::view::{Facts, Lifecycle};
 use crate::{admin, log, os, output};
+use metadata::image::Image;
 use shards::assemble::{self, Parts};
+use shards::report::{Report, ReportRequest};
 use shards::{Notice, Observer, Running};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -84,7 +87,13 @@ pub fn run(
         let write = if settings.container_notes.is_some() { log::info } else { log::warn };
         write("io_uring is refused; falling back to epoll", &[("why", &why)]);
     }
-    let result = serve(settings, &mut running, services, &seen, &lifecycle, &console_url, is_script);
+    let on_ready = || {
+        supervisor::on_ready(&observer);
+        if is_script || settings.container_notes.is_some() {
+            start_script::announce(settings, newest_image(&observer).as_deref());
+        }
+    };
+    let result = serve(settings, &mut running, services, &seen, &lifecycle, &console_url, on_ready);
     drop(running);
     if result.is_ok() {
         dirs.release(if node.is_broker { &node.log_dirs } else { &[] });
@@ -107,7 +116,7 @@ fn serve(
     seen: &Receiver<NodeEvent>,
     lifecycle: &Lifecycle,
     console_url: &Receiver<String>,
-    is_script: bool,
+    on_ready: impl Fn(),
 ) -> Result<(), String> {
     loop {
         match seen.recv() {
@@ -115,9 +124,7 @@ fn serve(
                 lifecycle.ready();
                 greet(settings, running, console_url);
                 services.start();
-                if is_script || settings.container_notes.is_some() {
-                    start_script::announce(settings);
-                }
+                on_ready();
             }
             Ok(NodeEvent::Signal) => break,
             Ok(NodeEvent::Fatal(why)) => return Err(why.into()),
@@ -135,6 +142,18 @@ fn serve(
         if let Ok(NodeEvent::Fatal(why)) = seen.try_recv() {
             return Err(why.into());
         }
+    }
+}
+
+/// `None` if the quorum's loop does not respond.
+fn newest_image(observer: &Observer) -> Option<Arc<Image>> {
+    const TIMEOUT: Duration = Duration::from_secs(10);
+    let (sender, receiver) = channel();
+    let quorum = observer.cores_count() - 1;
+    observer.request_report(quorum, ReportRequest::Core, move |seen| drop(sender.send(seen.report)));
+    match receiver.recv_timeout(TIMEOUT) {
+        Ok(Report::Core(report)) => Some(report.image),
+        _ => None,
     }
 }
 

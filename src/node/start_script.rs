@@ -4,6 +4,8 @@
 use super::daemon;
 use crate::settings::Settings;
 use crate::{log, os, output};
+use metadata::access::ScramKey;
+use metadata::image::Image;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Write};
@@ -21,6 +23,9 @@ const BIND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Above this size `server.log` becomes `server.log.1`, replacing the previous one.
 const SERVER_LOG_BYTES_MAX: u64 = 100 << 20;
+
+/// More messages about users could fill the log's queue, which would then drop those about the start.
+const SCRAM_MESSAGES_MAX: usize = 1_000;
 
 /// Re-executes this process with a command line that looks like Kafka's, unless it has one. A failure is not
 /// fatal.
@@ -112,13 +117,17 @@ pub fn open_server_log() {
 
 /// Logs the startup messages that scripts wait for. They also go to standard output, since Kafka logs there
 /// and some scripts read nothing else.
-pub fn announce(settings: &Settings) {
+pub fn announce(settings: &Settings, image: Option<&Image>) {
     let node = &settings.config.node;
     let broker = format!("[BrokerServer id={}]", node.id);
     let mut messages = vec![format!("[KafkaRaftServer nodeId={}] Kafka Server started", node.id)];
     if node.is_broker {
         let states = ["Transitioning from RECOVERY to RUNNING.", "Transition from STARTING to STARTED"];
         messages.splice(..0, states.map(|state| format!("{broker} {state}")));
+    }
+    if let Some(image) = image.filter(|_| node.is_controller) {
+        let keys = image.scram.keys().take(SCRAM_MESSAGES_MAX);
+        messages.splice(..0, keys.map(|key| scram_message(node.id, key)));
     }
     // Testcontainers waits for this message when it has configured ZooKeeper.
     if settings.config.originals().contains_key("zookeeper.connect") {
@@ -130,6 +139,16 @@ pub fn announce(settings: &Settings) {
     if file_id(io::stdout()) != file_id(io::stderr()) {
         output::print_in_background(messages.join("\n") + "\n");
     }
+}
+
+/// Launchers that format a node with a user wait for this message of Kafka's controller.
+fn scram_message(node_id: i32, key: &ScramKey) -> String {
+    let user = output::visible(&key.user);
+    let mechanism = if key.mechanism == 1 { "SCRAM_SHA_256" } else { "SCRAM_SHA_512" };
+    format!(
+        "[QuorumController id={node_id}] Replayed UserScramCredentialRecord creating new entry for {user} with \
+         mechanism {mechanism}."
+    )
 }
 
 fn file_id(stream: impl AsFd) -> Option<(u64, u64)> {

@@ -6,15 +6,15 @@
 //!
 //! Invariants: a folder that holds anything else is never touched, and no node outlives this process.
 
-use super::resize::{cluster_id, resize};
+use super::resize::resize;
 use super::secure::{self, CLIENT_FILE, Secrets};
 use super::stop;
 use crate::admin::console_view::{PEERS, SECRET};
 use crate::format::{FormatArgs, Plan};
+use crate::node::supervisor::Probe;
 use crate::node::{daemon, signal};
 use crate::settings::{self, Settings};
 use crate::{admin, os, output};
-use client::{Connection, Security};
 use protocol::Uuid;
 use std::fmt::Write as _;
 use std::fs::{File, TryLockError};
@@ -25,11 +25,12 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::os::unix::net::{self, UnixListener};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command};
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
 pub const NODES_MAX: u16 = 32;
+pub const FIRST_ID_MAX: i32 = i32::MAX - NODES_MAX as i32;
 const CONTROLLERS_MAX: u16 = 3;
 const PORT_DEFAULT: u16 = 9092;
 pub(super) const PORTS_PER_NODE: u16 = 10;
@@ -41,6 +42,8 @@ pub(super) const FILE: &str = "server.properties";
 const LOG: &str = "server.log";
 /// An empty file in a new node's folder. The process that runs the cluster deletes it and starts the node.
 pub(super) const START_REQUEST: &str = "start";
+/// An empty file in such a node's folder once the node is ready. The command that added the node deletes it.
+const JOINED: &str = "joined";
 /// An empty file in the cluster's folder, which makes the process that runs the cluster stop it.
 pub(super) const STOP_REQUEST: &str = "stop";
 /// An empty file in the cluster's folder, until its first nodes are all formatted.
@@ -48,16 +51,49 @@ const INCOMPLETE: &str = ".incomplete";
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(5);
 const JOIN_TIMEOUT: Duration = Duration::from_mins(1);
+const ID_KEYS: [&str; 2] = ["node.id", "broker.id"];
+const DIR_KEYS: [&str; 2] = ["log.dirs", "metadata.log.dir"];
 
 /// The options of `cluster start`.
 #[derive(Debug, Default, PartialEq)]
 pub struct ClusterOptions {
     pub count: Option<u16>,
+    pub first_id: Option<i32>,
     pub dir: String,
     pub port: Option<u16>,
     pub is_secure: bool,
     pub is_daemon: bool,
     pub overrides: Vec<(String, String)>,
+}
+
+impl ClusterOptions {
+    /// The value of the last override with one of these keys.
+    fn overridden(&self, keys: &[&str]) -> Option<&str> {
+        self.overrides.iter().rfind(|(key, _)| keys.contains(&key.as_str())).map(|(_, value)| value.as_str())
+    }
+
+    /// No two nodes can share an id or a directory, so the nodes after the first do without those overrides.
+    fn overrides_of(&self, index: usize) -> Vec<(String, String)> {
+        let is_shared = |key: &str| !ID_KEYS.contains(&key) && !DIR_KEYS.contains(&key);
+        self.overrides.iter().filter(|(key, _)| index == 0 || is_shared(key)).cloned().collect()
+    }
+}
+
+/// The ids and ports of a new cluster's nodes, by their index from 0.
+struct Layout {
+    count: u16,
+    first_id: i32,
+    first_port: u16,
+}
+
+impl Layout {
+    fn id(&self, index: u16) -> i32 {
+        self.first_id + i32::from(index)
+    }
+
+    fn address(&self, index: u16, port_offset: u16) -> String {
+        format!("127.0.0.1:{}", self.first_port + PORTS_PER_NODE * index + port_offset)
+    }
 }
 
 struct Node {
@@ -68,6 +104,9 @@ struct Node {
     /// The shell command that restarts the node.
     command: String,
     process: Child,
+    probe: Probe,
+    /// It was added to the running cluster, and is not ready yet.
+    is_joining: bool,
 }
 
 /// Runs the cluster in a daemon, which has its own timeout unless its disk hangs. Returns the exit code.
@@ -99,16 +138,16 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
     let folders = prepare(spec, &dir).inspect_err(|_| _ = is_new && std::fs::remove_dir(&dir).is_ok())?;
     // A `cluster stop` that was interrupted leaves its request.
     let _ = std::fs::remove_file(dir.join(STOP_REQUEST));
-    let (client_file, security) = load_client(spec)?;
+    let client_file = Some(Path::new(&spec.dir).join(CLIENT_FILE)).filter(|file| file.exists());
     let first = load(&folders[0], &spec.overrides)?;
     for key in first.unknown_keys() {
         let hint = key.hint.map_or_default(|hint| format!("; {hint}"));
         output::print_error(&output::visible(&format!("corelog: unknown setting {}{hint}", key.printable)));
     }
     let count = folders.len();
-    let cluster = cluster_id(&first)?;
-    let start = |folder| Node::start(folder, spec).map_err(|why| output::print_error(&why)).ok();
-    let mut nodes: Vec<Node> = folders.into_iter().map_while(start).collect();
+    let start =
+        |(index, folder)| Node::start(index, folder, spec).map_err(|why| output::print_error(&why)).ok();
+    let mut nodes: Vec<Node> = folders.into_iter().enumerate().map_while(start).collect();
     let deadline = Instant::now() + JOIN_TIMEOUT;
     let mut is_ready = false;
     let mut is_healthy = true;
@@ -123,11 +162,13 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
         }
         nodes.retain_mut(|node| node.is_running(is_ready));
         is_healthy = if is_ready { !nodes.is_empty() } else { nodes.len() == count };
-        let sees_all = |node: &Node| broker_ids(&node.address, &security, &cluster).len() == count;
+        let sees_all = |node: &mut Node| node.probe.brokers_count().is_some_and(|listed| listed >= count);
         if is_ready {
-            let requested = existing_folders(&dir).into_iter().filter(|folder| take_start_request(folder));
-            nodes.extend(requested.filter_map(start));
-        } else if is_healthy && nodes.iter().all(sees_all) {
+            let folders = existing_folders(&dir).into_iter().enumerate();
+            let requested = folders.filter(|(_, folder)| take_file(folder, START_REQUEST));
+            nodes.extend(requested.filter_map(start).map(|node| Node { is_joining: true, ..node }));
+            nodes.iter_mut().for_each(Node::maybe_report_join);
+        } else if is_healthy && nodes.iter_mut().all(sees_all) {
             is_ready = true;
             if daemon::is_detached() {
                 let addresses: Vec<&str> = nodes.iter().map(|node| &*node.address).collect();
@@ -191,12 +232,12 @@ fn resize_running(spec: &ClusterOptions, dir: &Path) -> Result<(), String> {
         ));
     }
     let folders = prepare(spec, dir)?;
-    let (_, security) = load_client(spec)?;
-    let cluster = cluster_id(&load(&folders[0], &[])?)?;
-    for (id, folder) in (1..).zip(&folders).skip(count) {
-        let address = client_address(&load(folder, &[])?)?;
+    for folder in folders.iter().skip(count) {
+        let settings = load(folder, &[])?;
+        let id = settings.config.node.id;
+        let address = client_address(&settings)?;
         let deadline = Instant::now() + JOIN_TIMEOUT;
-        while !broker_ids(&address, &security, &cluster).contains(&id) {
+        while !take_file(folder, JOINED) {
             if Instant::now() > deadline {
                 return Err(format!(
                     "node {id} has not joined the cluster; see {}",
@@ -229,23 +270,28 @@ fn is_at(folder: &File, path: &Path) -> bool {
     id(path.metadata()).is_some_and(|it| Some(it) == id(folder.metadata()))
 }
 
-fn take_start_request(folder: &Path) -> bool {
-    std::fs::remove_file(folder.join(START_REQUEST)).is_ok()
+/// Deletes a file that stands for a message. Returns whether it was there.
+fn take_file(folder: &Path, name: &str) -> bool {
+    std::fs::remove_file(folder.join(name)).is_ok()
 }
 
-/// The client properties of a secured cluster, and their settings.
-fn load_client(spec: &ClusterOptions) -> Result<(Option<PathBuf>, Security), String> {
-    let file = Some(Path::new(&spec.dir).join(CLIENT_FILE)).filter(|file| file.exists());
-    let security = file.as_deref().map(secure::load_client).transpose()?.unwrap_or_default();
-    Ok((file, security))
-}
-
-pub(super) fn node_folder(dir: &Path, id: u16) -> PathBuf {
+pub(super) fn node_folder(dir: &Path, id: i32) -> PathBuf {
     dir.join(format!("node-{id}"))
 }
 
+/// The id in the name of a node's folder.
+pub(super) fn folder_id(folder: &Path) -> Option<i32> {
+    folder.file_name()?.to_str()?.strip_prefix("node-")?.parse().ok()
+}
+
+/// The nodes' folders, from the lowest id up to the first gap.
 pub(super) fn existing_folders(dir: &Path) -> Vec<PathBuf> {
-    (1..=NODES_MAX).map(|id| node_folder(dir, id)).take_while(|folder| folder.join(FILE).exists()).collect()
+    let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
+    let ids =
+        entries.filter_map(|entry| folder_id(&entry.path())).filter(|id| (0..=FIRST_ID_MAX).contains(id));
+    let is_node = |folder: &PathBuf| folder.join(FILE).exists();
+    let Some(first_id) = ids.filter(|id| is_node(&node_folder(dir, *id))).min() else { return Vec::new() };
+    (0..NODES_MAX).map(|index| node_folder(dir, first_id + i32::from(index))).take_while(is_node).collect()
 }
 
 pub(super) fn load(folder: &Path, overrides: &[(String, String)]) -> Result<Settings, String> {
@@ -276,8 +322,6 @@ fn reserve_ports(count: u16) -> Result<u16, String> {
 
 /// Returns the nodes' folders, which are created and formatted if missing.
 fn prepare(spec: &ClusterOptions, dir: &Path) -> Result<Vec<PathBuf>, String> {
-    let failed = |error: std::io::Error| format!("{}: {error}", spec.dir);
-    let folders = |count: u16| (1..=count).map(|id| node_folder(dir, id));
     if dir.join(INCOMPLETE).exists() {
         return Err(format!(
             "the creation of the cluster in {} has not finished; nothing was touched. Remove it, or pass another --dir",
@@ -292,9 +336,16 @@ fn prepare(spec: &ClusterOptions, dir: &Path) -> Result<Vec<PathBuf>, String> {
                 spec.dir
             ));
         }
+        if let Some(id) = folder_id(&found[0]).filter(|id| spec.first_id.is_some_and(|wanted| wanted != *id))
+        {
+            return Err(format!(
+                "the cluster in {} has the first id {id}; nothing was touched. Pass another --dir",
+                spec.dir
+            ));
+        }
         let first = load(&found[0], &[])?;
         let is_elsewhere = |data: &&PathBuf| {
-            data.ends_with("node-1/data")
+            data.ends_with(Path::new(found[0].file_name().unwrap_or_default()).join("data"))
                 && found[0].join("data").exists()
                 && data.parent().and_then(|it| it.canonicalize().ok()) != found[0].canonicalize().ok()
         };
@@ -323,62 +374,116 @@ fn prepare(spec: &ClusterOptions, dir: &Path) -> Result<Vec<PathBuf>, String> {
             spec.dir
         ));
     }
+    let first_id = first_id(spec, count)?;
     let port = if spec.port == Some(0) { reserve_ports(count)? } else { spec.port.unwrap_or(PORT_DEFAULT) };
     // The ports are checked before the config files are written, because the files fix the cluster's ports
     // for all later starts.
-    if !spec.overrides.iter().any(|(key, _)| key == "listeners") {
+    if spec.overridden(&["listeners"]).is_none() {
         let of_controllers = (0..count.min(CONTROLLERS_MAX)).map(|node| port + PORTS_PER_NODE * node + 1);
         for port in (0..count).map(|node| port + PORTS_PER_NODE * node).chain(of_controllers) {
             check_port(port).map_err(|why| format!("{why}. Choose other ports with --port"))?;
         }
     }
+    create(spec, dir, &Layout { count, first_id, first_port: port })
+        .inspect_err(|_| remove_incomplete(dir))?;
+    Ok(existing_folders(dir))
+}
+
+/// The id of a new cluster's first node. Rejects overrides that would give its nodes one id or directory.
+fn first_id(spec: &ClusterOptions, count: u16) -> Result<i32, String> {
+    let overridden = spec.overridden(&ID_KEYS);
+    if count > 1 && overridden.is_some() {
+        return Err("an override of the node's id needs -n 1; --first-id numbers several nodes".into());
+    }
+    if count > 1 && spec.overridden(&DIR_KEYS).is_some() {
+        return Err("an override of log.dirs or metadata.log.dir needs -n 1".into());
+    }
+    let Some(text) = overridden else { return Ok(spec.first_id.unwrap_or(1)) };
+    let id = text.trim().parse().ok().filter(|id| (0..=FIRST_ID_MAX).contains(id));
+    let id =
+        id.ok_or_else(|| format!("the node's id must be a number from 0 to {FIRST_ID_MAX}, not '{text}'"))?;
+    match spec.first_id {
+        Some(first_id) if first_id != id => {
+            Err(format!("--first-id {first_id} contradicts the override {id}"))
+        }
+        _ => Ok(id),
+    }
+}
+
+/// Writes the nodes' folders into the empty `dir`, and formats their directories.
+fn create(spec: &ClusterOptions, dir: &Path, layout: &Layout) -> Result<(), String> {
+    let failed = |error: std::io::Error| format!("{}: {error}", spec.dir);
     let mut rng = os::rng();
     File::create(dir.join(INCOMPLETE)).map_err(failed)?;
     let secrets = spec.is_secure.then(|| Secrets::create(dir)).transpose()?;
     let cluster_id = Uuid::random(&mut rng).to_string();
     let add_scram = secrets.iter().flat_map(Secrets::users).collect();
     let args = FormatArgs { cluster_id, add_scram, ..FormatArgs::default() };
-    let peers = peer_properties(count, port, spec.is_secure)?;
-    for (id, folder) in (1..).zip(folders(count)) {
+    let peers = peer_properties(layout, spec.is_secure)?;
+    for index in 0..layout.count {
+        let folder = node_folder(dir, layout.id(index));
+        let text = properties(layout, index, spec.is_secure) + &dir_properties(spec, &folder)? + &peers;
         if let Some(secrets) = &secrets {
             // Only the owner may read the folder, since the metadata log contains the SCRAM credentials.
             std::fs::DirBuilder::new().mode(0o700).create(&folder).map_err(failed)?;
-            let text = properties(id, count, port, &folder, "SASL_SSL")
-                + &peers
-                + &secrets.add_node(dir, &folder)?;
-            secure::write_private(&folder.join(FILE), text.as_bytes())?;
+            secure::write_private(&folder.join(FILE), (text + &secrets.add_node(dir, &folder)?).as_bytes())?;
         } else {
             std::fs::create_dir_all(&folder).map_err(failed)?;
-            std::fs::write(folder.join(FILE), properties(id, count, port, &folder, "PLAINTEXT") + &peers)
-                .map_err(failed)?;
+            std::fs::write(folder.join(FILE), text).map_err(failed)?;
         }
-        let settings = load(&folder, &[])?;
+        let settings = load(&folder, &spec.overrides)?;
         Plan::new(&args, &settings, &mut rng)?.run(&mut rng, os::wall_clock(), &mut std::io::sink())?;
     }
-    std::fs::remove_file(dir.join(INCOMPLETE)).map_err(failed)?;
-    Ok(folders(count).collect())
+    std::fs::remove_file(dir.join(INCOMPLETE)).map_err(failed)
 }
 
-fn properties(id: u16, count: u16, first_port: u16, folder: &Path, protocol: &str) -> String {
-    let address = |id: u16, port_offset: u16| {
-        format!("127.0.0.1:{}", first_port + PORTS_PER_NODE * (id - 1) + port_offset)
+/// Deletes what `create` has written into `dir`, so that the corrected command can use it.
+fn remove_incomplete(dir: &Path) {
+    for path in std::fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path()) {
+        if folder_id(&path).is_some() && std::fs::remove_dir_all(&path).is_err() {
+            return;
+        }
+    }
+    for name in [secure::CA_FILE, CLIENT_FILE, INCOMPLETE] {
+        take_file(dir, name);
+    }
+}
+
+/// The directories that are formatted stay in the file, for later starts and for `cluster stop`.
+fn dir_properties(spec: &ClusterOptions, folder: &Path) -> Result<String, String> {
+    let absolute = |key: &str| {
+        let list = spec.overridden(&[key])?.split(',').map(str::trim).filter(|dir| !dir.is_empty());
+        let list = list.map(|dir| std::path::absolute(dir).map(|dir| escaped(&dir)));
+        Some(
+            list.collect::<Result<Vec<_>, _>>()
+                .map(|it| it.join(","))
+                .map_err(|error| format!("{key}: {error}")),
+        )
     };
-    let voters: Vec<String> =
-        (1..=count.min(CONTROLLERS_MAX)).map(|id| format!("{id}@{}", address(id, 1))).collect();
-    let (role, listener) = match id <= CONTROLLERS_MAX {
-        true => (",controller", format!(",CONTROLLER://{}", address(id, 1))),
+    let [log_dirs, metadata_dir] = DIR_KEYS.map(absolute);
+    let log_dirs = log_dirs.transpose()?.unwrap_or_else(|| escaped(&folder.join("data")));
+    let metadata_dir = metadata_dir.transpose()?.map_or_default(|dir| format!("metadata.log.dir={dir}\n"));
+    Ok(format!("log.dirs={log_dirs}\n{metadata_dir}"))
+}
+
+fn properties(layout: &Layout, index: u16, is_secure: bool) -> String {
+    let count = layout.count;
+    let id = layout.id(index);
+    let protocol = if is_secure { "SASL_SSL" } else { "PLAINTEXT" };
+    let voter = |index: u16| format!("{}@{}", layout.id(index), layout.address(index, 1));
+    let voters: Vec<String> = (0..count.min(CONTROLLERS_MAX)).map(voter).collect();
+    let (role, listener) = match index < CONTROLLERS_MAX {
+        true => (",controller", format!(",CONTROLLER://{}", layout.address(index, 1))),
         false => ("", String::new()),
     };
     let factor = count.min(3);
     let min_isr = if count >= 3 { 2 } else { 1 };
-    let data = escaped(&folder.join("data"));
     format!(
         "node.id={id}\n\
          process.roles=broker{role}\n\
          controller.quorum.voters={}\n\
          controller.listener.names=CONTROLLER\n\
          listeners={protocol}://{}{listener}\n\
-         log.dirs={data}\n\
          default.replication.factor={factor}\n\
          min.insync.replicas={min_isr}\n\
          offsets.topic.replication.factor={factor}\n\
@@ -391,16 +496,16 @@ fn properties(id: u16, count: u16, first_port: u16, folder: &Path, protocol: &st
          corelog.console.changes=true\n\
          corelog.shards=1\n",
         voters.join(","),
-        address(id, 0),
-        address(id, 2),
+        layout.address(index, 0),
+        layout.address(index, 2),
     )
 }
 
 /// Connects the nodes' consoles. Without `--secure`, the secret guards nothing that is not open on this host.
-fn peer_properties(count: u16, first_port: u16, has_tls: bool) -> Result<String, String> {
+fn peer_properties(layout: &Layout, has_tls: bool) -> Result<String, String> {
     let scheme = if has_tls { "https" } else { "http" };
-    let url = |id: u16| format!("{id}@{scheme}://127.0.0.1:{}", first_port + PORTS_PER_NODE * (id - 1) + 2);
-    let peers: Vec<String> = (1..=count).map(url).collect();
+    let url = |index: u16| format!("{}@{scheme}://{}", layout.id(index), layout.address(index, 2));
+    let peers: Vec<String> = (0..layout.count).map(url).collect();
     Ok(format!("{PEERS}={}\n{SECRET}={}\n", peers.join(","), secure::password()?))
 }
 
@@ -414,10 +519,11 @@ pub(super) fn escaped(text: &impl AsRef<Path>) -> String {
 }
 
 impl Node {
-    fn start(folder: PathBuf, spec: &ClusterOptions) -> Result<Self, String> {
+    fn start(index: usize, folder: PathBuf, spec: &ClusterOptions) -> Result<Self, String> {
         // An earlier run may have ended before it saw the request.
-        take_start_request(&folder);
-        let settings = load(&folder, &spec.overrides)?;
+        take_file(&folder, START_REQUEST);
+        let overrides = spec.overrides_of(index);
+        let settings = load(&folder, &overrides)?;
         let address = client_address(&settings)?;
         let is_controller = settings.config.node.is_controller;
         let admin = settings.admin.as_ref().filter(|_| settings.console.is_some());
@@ -425,25 +531,33 @@ impl Node {
             let address = listener.address.to_socket_addrs().ok()?.min_by_key(SocketAddr::is_ipv6)?;
             Some(admin::console_url(address, listener.tls.is_some()))
         });
-        let spawn = || {
+        let spawn = || -> std::io::Result<_> {
             let log = File::options().create(true).append(true).open(folder.join(LOG))?;
             let mut command = Command::new(std::env::current_exe()?);
             command.arg("start").arg(folder.join(FILE));
             command.args(
-                has_java_conflict(&settings).then(|| format!("--override={}=false", admin::java::ENABLE)),
+                has_java_conflict(&settings, index)
+                    .then(|| format!("--override={}=false", admin::java::ENABLE)),
             );
-            command.args(spec.overrides.iter().map(|(key, value)| format!("--override={key}={value}")));
+            command.args(overrides.iter().map(|(key, value)| format!("--override={key}={value}")));
             os::end_with_parent(&mut command);
+            let probe = Probe::attach(&mut command)?;
             // A separate process group keeps Ctrl-C from reaching the node.
-            command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).process_group(0).spawn()
+            Ok((command.stdout(log.try_clone()?).stderr(log).process_group(0).spawn()?, probe))
         };
-        let process = spawn().map_err(|error| format!("{}: {error}", folder.display()))?;
+        let (process, probe) = spawn().map_err(|error| format!("{}: {error}", folder.display()))?;
         let mut command =
             format!("corelog start {}", output::shell_word(&folder.join(FILE).to_string_lossy()));
-        for (key, value) in &spec.overrides {
+        for (key, value) in &overrides {
             let _ = write!(command, " --override {}", output::shell_word(&format!("{key}={value}")));
         }
-        Ok(Self { folder, address, is_controller, console_url, command, process })
+        Ok(Self { folder, address, is_controller, console_url, command, process, probe, is_joining: false })
+    }
+
+    fn maybe_report_join(&mut self) {
+        if self.is_joining && self.probe.brokers_count().is_some() {
+            self.is_joining = File::create(self.folder.join(JOINED)).is_err();
+        }
     }
 
     /// Prints a message if the node has exited.
@@ -465,13 +579,13 @@ impl Node {
 
 /// Whether a port of the Java options is one that a node of the cluster listens on, now or once it is added.
 /// All nodes inherit the options, so the first to start would take the port and stop that node's start.
-fn has_java_conflict(settings: &Settings) -> bool {
+fn has_java_conflict(settings: &Settings, index: usize) -> bool {
     let node = &settings.config.node;
     let step = i64::from(PORTS_PER_NODE);
     let is_of_node = |port: u16| {
         node.listeners.iter().any(|own| {
             // Only the first nodes have a controller's port, which follows the clients' port.
-            let offset = i64::from(port) - i64::from(own.port) + step * (i64::from(node.id) - 1);
+            let offset = i64::from(port) - i64::from(own.port) + step * index as i64;
             !node.is_controller_listener(&own.name)
                 && (0..step * i64::from(NODES_MAX)).contains(&offset)
                 && offset % step <= i64::from(offset / step < i64::from(CONTROLLERS_MAX))
@@ -484,14 +598,6 @@ fn client_address(settings: &Settings) -> Result<String, String> {
     let listener =
         settings.config.node.advertised_broker.first().ok_or("a node has no listener for clients")?;
     Ok(format!("{}:{}", listener.host.as_deref().unwrap_or("127.0.0.1"), listener.port))
-}
-
-/// The unfenced brokers in a node's metadata. Empty unless a node of this cluster responds.
-fn broker_ids(address: &str, security: &Security, cluster: &str) -> Vec<i32> {
-    let connection = Connection::connect_with(address, "corelog", Duration::from_secs(1), security);
-    let Ok(mut connection) = connection else { return Vec::new() };
-    let own = connection.metadata(Some(&[])).ok().filter(|it| it.cluster_id.as_deref() == Some(cluster));
-    own.iter().flat_map(|it| &it.brokers).map(|broker| broker.node_id).collect()
 }
 
 fn welcome(nodes: &[Node], client_file: Option<&Path>) -> String {
@@ -530,7 +636,7 @@ mod tests {
             let mut settings = settings::tests::with("", &[]);
             let variables = [("JMX_PORT".to_owned(), port.to_string())].into_iter().collect();
             settings.java.options = admin::java::options::Options::read(&variables, false);
-            has_java_conflict(&settings)
+            has_java_conflict(&settings, 0)
         };
         assert_eq!([9102, 9113, 9402].map(conflicts), [true; 3]);
         assert_eq!([9012, 9101, 9123, 9404, 9412].map(conflicts), [false; 5]);

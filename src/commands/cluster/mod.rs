@@ -11,6 +11,8 @@ mod stop;
 
 use crate::args::{self, Exit, Reader};
 use crate::{output, start};
+use std::fmt::Display;
+use std::str::FromStr;
 
 pub const HELPS: &[&str] = &[HELP, START, STOP, RECOVER];
 
@@ -49,12 +51,14 @@ decommissioned. Both also work from a second terminal while the cluster runs.
 
 Options:
   -n NODES              Number of nodes, 1 to 32. Default: 3, or as many as DIR holds
+  --first-id ID         The first node's id in a new cluster; the others follow it. Default: 1
   --dir DIR             Holds each node's server.properties, data and server.log. Default: ./cluster
   --port PORT           The first node's client port, or 0 for free ports. Default: 9092
   -daemon               Run in the background. Returns once the cluster serves, and prints only its
                         bootstrap servers
   --secure              Create the cluster with TLS, SCRAM and ACLs. Writes DIR/admin.properties for clients
-  --override KEY=VALUE  Override a setting on all nodes, for this run; repeatable
+  --override KEY=VALUE  Override a setting on all nodes, for this run; repeatable. A new cluster of one
+                        node keeps node.id, log.dirs and metadata.log.dir
 
 Default ports:
   node  clients  controller  metrics
@@ -154,17 +158,10 @@ fn parse_start(words: &[String]) -> Result<Command, Exit> {
     args::check_help(START, words)?;
     let mut args = Reader::new(START, words);
     let mut spec = local::ClusterOptions { dir: DIR_DEFAULT.into(), ..Default::default() };
-    let value = |args: &mut Reader<'_>| {
-        args.maybe_value().map(str::to_owned).ok_or_else(|| args.invalid("needs a value"))
-    };
-    let number = |args: &mut Reader<'_>, min: u16, max: u16| {
-        let text = value(args)?;
-        let number = text.parse().ok().filter(|number| (min..=max).contains(number));
-        number.ok_or_else(|| args.invalid(&format!("must be a number from {min} to {max}, not '{text}'")))
-    };
     while args.next().is_some() {
         match args.name() {
             "-n" => spec.count = Some(number(&mut args, 1, local::NODES_MAX)?),
+            "--first-id" => spec.first_id = Some(number(&mut args, 0, local::FIRST_ID_MAX)?),
             "--dir" => spec.dir = value(&mut args)?,
             "--port" => spec.port = Some(number(&mut args, 0, 65_000)?),
             "-daemon" if args.is_bare() => spec.is_daemon = true,
@@ -174,6 +171,16 @@ fn parse_start(words: &[String]) -> Result<Command, Exit> {
         }
     }
     Ok(Command::Start(spec))
+}
+
+fn value(args: &mut Reader<'_>) -> Result<String, Exit> {
+    args.maybe_value().map(str::to_owned).ok_or_else(|| args.invalid("needs a value"))
+}
+
+fn number<T: FromStr + PartialOrd + Display>(args: &mut Reader<'_>, min: T, max: T) -> Result<T, Exit> {
+    let text = value(args)?;
+    let number = text.parse().ok().filter(|number| *number >= min && *number <= max);
+    number.ok_or_else(|| args.invalid(&format!("must be a number from {min} to {max}, not '{text}'")))
 }
 
 fn parse_stop(words: &[String]) -> Result<Command, Exit> {

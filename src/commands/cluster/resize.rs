@@ -5,7 +5,7 @@
 //! - a node's folder appears and disappears in one rename, so a crash leaves at most `SCRATCH`;
 //! - a node is deleted only if it is stopped, belongs to this cluster, and the metadata does not name it.
 
-use super::local::{FILE, PORTS_PER_NODE, START_REQUEST, check_port, escaped, load, node_folder};
+use super::local::{FILE, PORTS_PER_NODE, START_REQUEST, check_port, escaped, folder_id, load, node_folder};
 use super::secure::write_private;
 use crate::admin::console_view::PEERS;
 use crate::admin::listener::ADMIN;
@@ -50,9 +50,11 @@ pub fn resize(dir: &Path, found: &[PathBuf], count: u16) -> Result<(), String> {
         delete(&scratch)?;
         let _ = output::print(&format!("Deleted {}.\n", folder.display()), 0);
     }
-    let added = (kept_count as u16 + 1..=count).map(|id| {
+    let first_id = folder_id(&found[0]).unwrap_or_default();
+    let added = (kept_count as u16..count).map(|index| {
+        let id = first_id + i32::from(index);
         let folder = node_folder(dir, id);
-        broker_properties(&nodes[0], id, &folder).map(|props| (folder, props))
+        broker_properties(&nodes[0], index, id, &folder).map(|props| (folder, props))
     });
     for (folder, props) in added.collect::<Result<Vec<_>, _>>().map_err(untouched)? {
         let created = format_node(&nodes[0], &scratch, &props).and_then(|()| rename(&scratch, &folder));
@@ -95,15 +97,15 @@ fn delete(folder: &Path) -> Result<(), String> {
 }
 
 /// The first node's properties with another identity. That includes its key store, as the CA's key is gone.
-fn broker_properties(first: &Settings, id: u16, folder: &Path) -> Result<Props, String> {
+fn broker_properties(first: &Settings, index: u16, id: i32, folder: &Path) -> Result<Props, String> {
     settings::check_list_item(folder)?;
     if folder.exists() {
         return Err(format!("{} already exists", folder.display()));
     }
     let [listener] = &first.config.node.advertised_broker[..] else {
-        return Err("a node can be added only if node 1 has exactly one listener for clients".into());
+        return Err("a node can be added only if the first node has exactly one listener for clients".into());
     };
-    let port = i32::from(listener.port) + i32::from(PORTS_PER_NODE * (id - 1));
+    let port = i32::from(listener.port) + i32::from(PORTS_PER_NODE * index);
     let admin_port = u16::try_from(port + 2).map_err(|_| format!("no port is left for node {id}"))?;
     [admin_port - 2, admin_port].into_iter().try_for_each(check_port)?;
     let own = [
@@ -139,7 +141,7 @@ fn check_removable(node: &Settings, all: &[Settings]) -> Result<(), String> {
         return Err(format!("node {id} is a controller, and cannot be removed"));
     }
     if cluster_id(node)? != cluster_id(&all[0])? {
-        return Err(format!("node {id} has another cluster id than node 1"));
+        return Err(format!("node {id} has another cluster id than node {}", all[0].config.node.id));
     }
     let image = newest_metadata(all)?;
     let obstacle = if image.partitions().any(|(.., partition)| partition.replicas.contains(&id)) {
@@ -170,7 +172,7 @@ fn newest_metadata(nodes: &[Settings]) -> Result<Image, String> {
     Ok(newest.unwrap_or_else(Image::empty))
 }
 
-pub(super) fn cluster_id(node: &Settings) -> Result<String, String> {
+fn cluster_id(node: &Settings) -> Result<String, String> {
     let meta = MetaProperties::read(metadata_dir(node))?;
     meta.map(|meta| meta.cluster_id).ok_or_else(|| format!("node {} is not formatted", node.config.node.id))
 }

@@ -4,7 +4,6 @@
 //! Invariant: a secret is only ever in a file of mode 0600, never in an argument or in the output.
 
 use super::local::escaped;
-use client::Security;
 use std::fmt::Write as _;
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt;
@@ -13,7 +12,7 @@ use tls::issue::Authority;
 
 /// The admin user's client properties. A cluster is secured if its directory has this file.
 pub const CLIENT_FILE: &str = "admin.properties";
-const CA_FILE: &str = "ca.pem";
+pub const CA_FILE: &str = "ca.pem";
 const KEY_STORE_FILE: &str = "node.pem";
 const SCRAM_MODULE: &str = "org.apache.kafka.common.security.scram.ScramLoginModule";
 
@@ -74,15 +73,6 @@ impl Secrets {
             self.admin_password,
         ))
     }
-}
-
-/// Loads the admin user's client security settings.
-pub fn load_client(file: &Path) -> Result<Security, String> {
-    let failed = |cause: &dyn std::fmt::Display| format!("{}: {cause}", file.display());
-    let text = std::fs::read(file).map_err(|error| failed(&error))?;
-    let entries = metadata::config::properties::parse(&text).map_err(|error| failed(&error))?;
-    Security::from_properties(&metadata::config::properties::into_props(entries))
-        .map_err(|cause| failed(&cause))
 }
 
 /// Creates a file that only its owner can read.

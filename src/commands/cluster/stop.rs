@@ -39,8 +39,15 @@ pub fn run(dir: &Path) -> Result<(), String> {
 
 /// Asks the controllers in these folders to stop, or the other nodes. Returns how many of them are running.
 pub(super) fn terminate(folders: &[PathBuf], is_controller: bool) -> usize {
-    let has_role = |it: &Path| load(it, &[]).is_ok_and(|it| it.config.node.is_controller) == is_controller;
-    let pid = |folder: &PathBuf| LogDirs::holder(&folder.join("data")).filter(|_| has_role(folder));
+    let pid = |folder: &PathBuf| {
+        let settings = load(folder, &[]).ok();
+        let node = settings.as_ref().map(|it| &it.config.node);
+        let has_role = node.is_some_and(|it| it.is_controller) == is_controller;
+        // A folder's own data comes first: the file of a copied folder names that of its original.
+        let own = Some(folder.join("data")).filter(|data| data.exists());
+        let data = own.or_else(|| Some(PathBuf::from(&node?.metadata_log_dir)))?;
+        LogDirs::holder(&data).filter(|_| has_role)
+    };
     let pids = Vec::from_iter(folders.iter().filter_map(pid));
     for pid in pids.iter().filter(|pid| **pid > 0) {
         let _ = os::terminate(*pid);

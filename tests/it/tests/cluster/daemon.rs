@@ -74,9 +74,14 @@ impl Drop for Job {
 }
 
 fn brokers_count(address: SocketAddr) -> usize {
+    broker_ids(address).len()
+}
+
+fn broker_ids(address: SocketAddr) -> Vec<i32> {
     let mut connection = connect(address).expect("the node serves");
     connection.set_timeout(std::time::Duration::from_secs(30)).unwrap();
-    connection.metadata(Some(&[])).unwrap().brokers.len()
+    let brokers = connection.metadata(Some(&[])).unwrap().brokers;
+    Vec::from_iter(BTreeSet::from_iter(brokers.iter().map(|broker| broker.node_id)))
 }
 
 #[test]
@@ -144,6 +149,78 @@ fn a_controller_that_was_restarted_by_hand_stops_after_the_brokers() {
     wait_until("the controller serves", || connect(servers[0]).is_some());
     wait_until("both nodes are back", || brokers_count(servers[0]) == 2);
     job.stop_with_slow_broker(2);
+}
+
+#[test]
+fn first_id_numbers_the_nodes_also_after_a_restart_and_a_resize() {
+    let job = Job::new();
+    let servers = job.start("-n 2 --first-id 0");
+    assert_eq!(broker_ids(servers[1]), [0, 1]);
+    let servers = job.start("-n 3");
+    assert_eq!(servers[2].port(), servers[0].port() + 20);
+    assert_eq!(broker_ids(servers[2]), [0, 1, 2]);
+    job.stop();
+    let error = job.run("start -daemon --first-id 1").unwrap_err();
+    assert!(error.contains("has the first id 0"), "{error}");
+    assert_eq!(job.start("--first-id 0"), servers);
+    job.stop();
+}
+
+#[test]
+fn a_new_node_is_formatted_with_the_overrides_and_keeps_its_id_and_directories() {
+    let job = Job::new();
+    let top = job.0.path().display();
+    let overrides = format!(
+        "--override node.id=1000 --override log.dirs={top}/a,{top}/b --override metadata.log.dir={top}/m"
+    );
+    let error = job.run(&format!("start -daemon --port 0 -n 2 {overrides}")).unwrap_err();
+    assert!(error.contains("needs -n 1"), "{error}");
+    let server = job.start(&format!("-n 1 {overrides}"))[0];
+    assert_eq!(broker_ids(server), [1000]);
+    assert!(["a", "b", "m"].iter().all(|dir| job.0.join(dir).join("meta.properties").exists()));
+    assert_eq!(broker_ids(job.start("-n 2")[1]), [1000, 1001]);
+    job.stop();
+    assert_eq!(job.start("")[0], server);
+    job.stop();
+    job.restart(1000);
+    job.stop();
+}
+
+#[test]
+fn a_node_whose_only_client_listener_has_sasl_is_seen_to_be_ready() {
+    let job = Job::new();
+    let module = "org.apache.kafka.common.security.plain.PlainLoginModule";
+    let overrides = [
+        "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+        "inter.broker.listener.name=PLAINTEXT",
+        "sasl.enabled.mechanisms=PLAIN",
+        "sasl.mechanism.inter.broker.protocol=PLAIN",
+        &format!(
+            "listener.name.plaintext.plain.sasl.jaas.config={module} required username=a password=b user_a=b;"
+        ),
+    ];
+    let mut start = Command::new(binary());
+    start.args("cluster start -daemon --port 0 -n 1 --dir".split(' ')).arg(job.0.join("c"));
+    let done = start.args(overrides.map(|it| format!("--override={it}"))).output().unwrap();
+    assert!(done.status.success(), "{done:?}");
+    assert_eq!(job.start("-n 2").len(), 2);
+    job.stop();
+}
+
+#[test]
+fn a_start_over_a_node_that_was_started_by_hand_fails_and_leaves_it_running() {
+    let job = Job::new();
+    let server = job.start("-n 1")[0];
+    job.stop();
+    job.restart(1);
+    wait_until("the node is back", || connect(server).is_some() && brokers_count(server) == 1);
+    // The start used to succeed whenever the old node responded before the new one had exited.
+    for _ in 0..20 {
+        let error = job.run("start -daemon --override num.partitions=7").unwrap_err();
+        assert!(error.contains("has exited"), "{error}");
+    }
+    assert_eq!(brokers_count(server), 1);
+    job.stop();
 }
 
 #[test]

@@ -79,6 +79,30 @@ fn the_start_script_writes_server_log_and_the_lines_that_scripts_wait_for() {
     assert!(probe::serves(node.address()));
 }
 
+#[test]
+fn the_start_script_names_the_scram_users_before_the_start() {
+    let node = Node::format("scram-lines", &[]);
+    std::fs::remove_dir_all(node.data()).expect("it is formatted");
+    let users = [("ann", "256"), ("ann", "512"), ("bob", "512")];
+    let mut format = Command::new(binary());
+    format.args(["storage", "format", "-t", it::node::CLUSTER_ID, "-c"]).arg(node.properties());
+    format.args(users.map(|(user, bits)| format!("--add-scram=SCRAM-SHA-{bits}=[name={user},password=key]")));
+    assert!(format.output().expect("it runs").status.success());
+    let out = node.folder().join("stdout");
+    let mut command = script(node.folder());
+    command.arg(node.properties()).stdout(File::create(&out).expect("writable")).stderr(Stdio::null());
+    let _process = Process::start(&mut command);
+    for file in [out, node.folder().join("kafka/logs/server.log")] {
+        let text = wait_for(&file, STARTED[1]);
+        for (user, bits) in users {
+            let line = format!(
+                "Replayed UserScramCredentialRecord creating new entry for {user} with mechanism SCRAM_SHA_{bits}."
+            );
+            assert!(text.contains(&line), "{text}");
+        }
+    }
+}
+
 /// Kafka's stop script searches `ps ax` for ` kafka.Kafka ` and `java`, and reads the node id and the roles
 /// from the file in the last word.
 #[test]
