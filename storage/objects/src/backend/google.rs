@@ -69,6 +69,7 @@ pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, Stri
     let builder = GoogleCloudStorageBuilder::new().with_disable_bulk_delete(true);
     let mut renewal = None;
     let builder = match identity {
+        // Without a token, the builder would read gcloud's credentials, and fail if that file is invalid.
         Identity::Anonymous => builder.with_bearer_token("").with_skip_signature(true),
         Identity::Token(token) => builder.with_credentials(token),
         Identity::ServiceAccount(json, file) => {

@@ -143,10 +143,7 @@ impl Document {
             Self::CompletedUpload if text.contains("<Error>") || text.contains("<Error ") => {
                 return Err(RequestError::rejected(status, &HeaderMap::new(), &body));
             }
-            // `object_store` searches this response for error codes, and would find one in a topic's name.
-            Self::CompletedUpload if text.contains("<ETag") => {
-                return Ok(Bytes::from_static(b"<Result><ETag>unused</ETag></Result>"));
-            }
+            Self::CompletedUpload => text.contains("<ETag"),
             Self::Batch => {
                 let mut headers = text.lines().filter_map(|line| line.split_once(':'));
                 headers.all(|(name, value)| !name.eq_ignore_ascii_case("content-id") || value.trim() == "0")
@@ -155,7 +152,7 @@ impl Document {
             Self::Session if !text.contains("<!") && values.all(|it| is_token(it) && !it.contains('&')) => {
                 return Ok(text.replace(|it: char| !it.is_ascii_graphic(), " ").into());
             }
-            Self::CompletedUpload | Self::Session => false,
+            Self::Session => false,
         };
         if is_valid { Ok(body) } else { Err(RequestError::malformed("the body is malformed")) }
     }
