@@ -18,7 +18,7 @@ jobs:
     # Without the cache, a run takes about 50 minutes.
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/run-tests
 
   # Emulation shows no fault of memory ordering, so the default tier also runs on real ARM cores.
@@ -26,7 +26,7 @@ jobs:
     runs-on: ubuntu-24.04-arm
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: rustup toolchain install 1.100.1 --profile minimal --component rustfmt && rustup default 1.100.1
       - uses: Swatinem/rust-cache@v2
       - run: cargo fetch --locked

@@ -12,7 +12,7 @@ jobs:
   advisories:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: EmbarkStudios/cargo-deny-action@v2
         with:
           arguments: --workspace
@@ -23,7 +23,7 @@ jobs:
     outputs:
       arguments: ${{ steps.list.outputs.arguments }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - id: list
         run: |
           . tests/parts.sh
@@ -42,7 +42,7 @@ jobs:
         arguments: ${{ fromJSON(needs.groups.outputs.arguments) }}
     steps:
       # The upgrade test builds the previous release from the history.
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
       - name: Install what only long parts need
