@@ -286,7 +286,7 @@ short_part() {
       # `it:limits` has both backends.
       it -- --skip exhaust_its_memory_on_epoll;;
     no-io-uring) without_io_uring;;
-    container) container -k 60_mb -k kerberos -k read_only_root -k process_1 -k wrappers_find;;
+    container) container -k 60_mb -k version_label -k kerberos -k read_only_root -k process_1 -k wrappers_find;;
     packages)
       need dpkg-deb dpkg-shlibdeps strip python3 git
       CORELOG_BIN=$BINARY tests/packages/builders && CORELOG_BIN=$BINARY tests/packages/glibc &&

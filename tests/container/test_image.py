@@ -4,6 +4,7 @@ import re
 import struct
 import subprocess
 import time
+import tomllib
 
 from engine import REPOSITORY, TIMEOUT_S, Case, Container, Host, image, sh
 
@@ -21,6 +22,13 @@ class Image(Case):
         for stage in (REPOSITORY / "deploy/Containerfile").read_text().split("\nFROM scratch")[1:]:
             labels = re.findall(r"org\.opencontainers\.image\.(\w+)=", stage)
             self.assertEqual(labels, ["title", "description", "licenses", "version", "revision"])
+
+    def test_each_documented_build_command_sets_the_version_label(self) -> None:
+        version = tomllib.loads((REPOSITORY / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+        for name in ["deploy/Containerfile", "docs/container.md", "docs/strimzi.md"]:
+            text = re.sub(r"\\\n#?", "", (REPOSITORY / name).read_text())
+            arguments = re.search(r"(?:docker|podman) build (.*)", text)[1]
+            self.assertIn(f"CORELOG_VERSION={version}", sh("sh", "-c", f"echo {arguments}", cwd=REPOSITORY).split(), name)
 
     def test_a_node_without_settings_keeps_its_records_on_a_read_only_root(self):
         mounts = {"/var/lib/kafka/data": self.dir / "data"}

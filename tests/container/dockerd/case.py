@@ -36,6 +36,7 @@ def checkout():
     for folder in ["deploy/compose", "deploy/monitoring", "tests/container/compose"]:
         shutil.copytree(REPOSITORY / folder, path / folder)
     shutil.copy(REPOSITORY / "deploy/container.properties", path / "deploy")
+    shutil.copy(REPOSITORY / "Cargo.toml", path)
     shutil.copytree(certificates(), path / "tests/container/compose/certificates")
     last_stage = (REPOSITORY / "deploy/Containerfile").read_text().split("\nFROM ")[-1]
     (path / "deploy/Containerfile").write_text(f"FROM assembled AS build\nFROM {last_stage}")
