@@ -28,6 +28,7 @@ pub use crate::timing::cause::{OngoingStall, PendingRequest};
 pub use crate::timing::slow::{
     Cause, DiskOperation, EventLoop, NAME_SIZE_MAX, SlowRequest, Stage, Task, Times, Work,
 };
+pub use coordinator::log::EventKind as GroupEventKind;
 
 /// The most entries in one slice.
 pub const SLICE_COUNT: usize = 256;

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use protocol::{ErrorCode, Mono};
 
-use crate::log::LogEvent;
+use crate::log::{EventKind, LogEvent};
 use crate::record::Record;
 
 /// The group types, as ListGroups names them.
@@ -84,7 +84,12 @@ fn event(message: &'static str, group: &str) -> LogEvent {
 
 /// `epoch` is the generation or the group epoch that the rebalance leads to.
 pub fn rebalance_started(group: &str, kind: &'static str, epoch: i32, cause: &Cause) -> LogEvent {
-    cause.add_to(event("group rebalance started", group).with("type", kind).with("epoch", epoch))
+    cause.add_to(
+        event("group rebalance started", group)
+            .of_kind(EventKind::RebalanceStarted)
+            .with("type", kind)
+            .with("epoch", epoch),
+    )
 }
 
 pub fn rebalance_completed(
@@ -95,6 +100,7 @@ pub fn rebalance_completed(
     (began, now): (Mono, Mono),
 ) -> LogEvent {
     event("group rebalance completed", group)
+        .of_kind(EventKind::RebalanceCompleted)
         .with("type", kind)
         .with("epoch", epoch)
         .with("members", members_count)
@@ -147,11 +153,11 @@ pub fn share_offsets_altered(group: &str, partitions_count: usize) -> LogEvent {
 
 pub fn share_offsets_deleted(group: &str, topics: &BTreeSet<String>) -> LogEvent {
     let topics: Vec<&str> = topics.iter().map(String::as_str).collect();
-    event("share group offsets deleted", group).with("topics", topics.join(","))
+    event("share group offsets deleted", group).with_topics("topics", topics.join(","))
 }
 
 pub fn streams_group_not_ready(group: &str, reason: &str) -> LogEvent {
-    event("streams group is not ready; assigning no tasks", group).with("reason", reason)
+    event("streams group is not ready; assigning no tasks", group).with_topics("reason", reason)
 }
 
 pub fn streams_shutdown_requested(group: &str, member: &MemberFields) -> LogEvent {
@@ -177,5 +183,27 @@ fn with_offsets(event: LogEvent, tombstones: &[Record]) -> Option<LogEvent> {
             count += 1;
         }
     }
-    (count > 0).then(|| event.with("offsets", count).with("topics", Vec::from_iter(topics).join(",")))
+    (count > 0).then(|| event.with("offsets", count).with_topics("topics", Vec::from_iter(topics).join(",")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log::Content;
+
+    #[test]
+    fn every_field_that_names_a_topic_says_so() {
+        let key =
+            protocol::group::offset_commit::OffsetCommitKey { topic: "private".into(), ..Default::default() };
+        let tombstones = [Record::OffsetCommit(key, None)];
+        for event in [
+            streams_group_not_ready("g", "private is missing"),
+            share_offsets_deleted("g", &["private".to_owned()].into()),
+            offsets_expired("g", &tombstones).unwrap(),
+            offsets_deleted("g", REMOVED, &tombstones).unwrap(),
+        ] {
+            let naming = event.fields.iter().filter(|field| field.value.contains("private"));
+            assert_eq!(Vec::from_iter(naming.map(|field| field.content)), [Content::TopicNames], "{event}");
+        }
+    }
 }

@@ -21,29 +21,74 @@ pub struct LogEvent {
     /// What happened, without the values.
     pub message: &'static str,
     /// The first field names the group or the transactional id. The host rate-limits each message by it.
-    pub fields: Vec<(&'static str, String)>,
+    pub fields: Vec<Field>,
+    pub kind: EventKind,
+}
+
+/// The events that the console tells apart.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum EventKind {
+    RebalanceStarted,
+    RebalanceCompleted,
+    Other,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Field {
+    pub name: &'static str,
+    pub value: String,
+    pub content: Content,
+}
+
+/// Decides which users of the console may see a field.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Content {
+    Plain,
+    /// It may name topics, which the right to describe its group does not cover.
+    TopicNames,
+}
+
+impl From<Field> for (&'static str, String) {
+    fn from(field: Field) -> Self {
+        (field.name, field.value)
+    }
 }
 
 impl LogEvent {
     #[must_use]
     pub fn info(message: &'static str) -> Self {
-        Self { level: Level::Info, message, fields: Vec::new() }
+        Self { level: Level::Info, message, fields: Vec::new(), kind: EventKind::Other }
     }
 
     #[must_use]
     pub fn warn(message: &'static str) -> Self {
-        Self { level: Level::Warn, message, fields: Vec::new() }
+        Self { level: Level::Warn, ..Self::info(message) }
     }
 
-    /// Adds a field.
     #[must_use]
-    pub fn with(mut self, name: &'static str, value: impl Display) -> Self {
+    pub fn of_kind(self, kind: EventKind) -> Self {
+        Self { kind, ..self }
+    }
+
+    /// Adds a field that names no topic.
+    #[must_use]
+    pub fn with(self, name: &'static str, value: impl Display) -> Self {
+        self.with_content(name, value, Content::Plain)
+    }
+
+    /// Adds a field that may name topics.
+    #[must_use]
+    pub fn with_topics(self, name: &'static str, value: impl Display) -> Self {
+        self.with_content(name, value, Content::TopicNames)
+    }
+
+    fn with_content(mut self, name: &'static str, value: impl Display, content: Content) -> Self {
         let mut value = value.to_string();
         if value.len() > VALUE_SIZE_MAX {
             value.truncate(value.floor_char_boundary(VALUE_SIZE_MAX));
             value.push_str("...");
         }
-        self.fields.push((name, value));
+        self.fields.push(Field { name, value, content });
         self
     }
 
@@ -67,7 +112,7 @@ impl<R, A> From<LogEvent> for Output<R, A> {
 impl Display for LogEvent {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(self.message)?;
-        self.fields.iter().try_for_each(|(name, value)| write!(f, " {name}={value}"))
+        self.fields.iter().try_for_each(|Field { name, value, .. }| write!(f, " {name}={value}"))
     }
 }
 
@@ -78,6 +123,6 @@ mod tests {
     #[test]
     fn long_values_are_truncated_between_characters() {
         let event = LogEvent::info("m").with("group", "\u{20ac}".repeat(10_000));
-        assert_eq!(event.fields[0].1, "\u{20ac}".repeat(170) + "...");
+        assert_eq!(event.fields[0].value, "\u{20ac}".repeat(170) + "...");
     }
 }

@@ -17,7 +17,7 @@ use crate::view::{Facts, Lifecycle, Parts, State, View};
 use console::call::{Call, Failure};
 use serde_json::{Map, Value, json};
 use shards::Observer;
-use shards::report::{GroupEvent, Report, ReportRequest};
+use shards::report::{GroupEvent, GroupEventKind, Report, ReportRequest};
 use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -364,19 +364,14 @@ fn partition(interval: &Interval<Replicas>, replica: &Replica) -> Value {
 }
 
 fn group_event(event: &GroupEvent, hides_topics: bool) -> Value {
-    let kind = match event.message {
-        "group rebalance started" => "rebalance_started",
-        "group rebalance completed" => "rebalance_completed",
-        _ => "other",
+    let kind = match event.kind {
+        GroupEventKind::RebalanceStarted => "rebalance_started",
+        GroupEventKind::RebalanceCompleted => "rebalance_completed",
+        GroupEventKind::Other => "other",
     };
     let mut fields: Map<_, _> =
-        event.fields.iter().map(|(name, value)| ((*name).to_owned(), json!(value))).collect();
-    let mut reason = fields.remove("reason");
-    if hides_topics {
-        fields.remove("topics");
-        // This event's reason names the missing topics, so it is hidden too.
-        reason.take_if(|_| event.message.starts_with("streams group is not ready"));
-    }
+        event.fields(hides_topics).map(|field| (field.name.to_owned(), json!(field.value))).collect();
+    let reason = fields.remove("reason");
     json!({"time": event.at.0, "kind": kind, "message": event.message, "reason": reason, "fields": fields})
 }
 
@@ -392,18 +387,5 @@ mod tests {
             ["slow_requests", "alerts_unknown"]
         );
         assert_eq!(combine(Err(silent(0)), Vec::new(), 1), Err(silent(0)));
-    }
-
-    #[test]
-    fn group_events_hide_topic_names_when_acls_are_enabled() {
-        for (message, field) in [
-            ("committed offsets deleted", "topics"),
-            ("streams group is not ready; assigning no tasks", "reason"),
-        ] {
-            let event =
-                GroupEvent { at: protocol::Timestamp(0), message, fields: vec![(field, "private".into())] };
-            let names_it = |hides_topics| group_event(&event, hides_topics).to_string().contains("private");
-            assert!(names_it(false) && !names_it(true), "{message}");
-        }
     }
 }

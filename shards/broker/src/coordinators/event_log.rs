@@ -40,15 +40,15 @@ impl EventLog {
     pub fn write(&mut self, now: Mono, event: LogEvent, effects: &mut Effects) {
         self.maybe_end_window(now, effects);
         let counts = self.window.open(now, WINDOW_MS).entry(event.message).or_default();
-        let subject = event.fields.first().map_or("", |(_, value)| value);
+        let subject = event.fields.first().map_or("", |field| &field.value);
         let written = counts.written_by_subject.get(subject).copied().unwrap_or(0);
         let count_max = if written < SUBJECT_COUNT_MAX { MESSAGE_COUNT_MAX } else { 0 };
         if !counts.total.admit(count_max as u64) {
-            counts.last_suppressed = event.fields.into_iter().next();
+            counts.last_suppressed = event.fields.into_iter().next().map(Into::into);
             return;
         }
         counts.written_by_subject.insert(subject.to_owned(), written + 1);
-        effects.log(event.level, event.message, event.fields);
+        effects.log(event.level, event.message, event.fields.into_iter().map(Into::into).collect());
     }
 
     /// When the window ends, if it holds any counts.

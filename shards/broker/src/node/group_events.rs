@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use coordinator::log::LogEvent;
+use coordinator::log::{Content, EventKind, Field, LogEvent};
 use protocol::Timestamp;
 
 const GROUP_EVENTS_COUNT_MAX: usize = 50;
@@ -21,8 +21,19 @@ const OVERHEAD_SIZE: usize = 64;
 pub struct GroupEvent {
     pub at: Timestamp,
     pub message: &'static str,
+    pub kind: EventKind,
     /// Without the group id.
-    pub fields: Vec<(&'static str, String)>,
+    fields: Vec<Field>,
+}
+
+impl GroupEvent {
+    /// The fields that a user may see.
+    pub fn fields(&self, hides_topics: bool) -> impl Iterator<Item = &Field> {
+        self.fields.iter().filter(move |field| match field.content {
+            Content::Plain => true,
+            Content::TopicNames => !hides_topics,
+        })
+    }
 }
 
 #[derive(Default)]
@@ -38,7 +49,7 @@ impl GroupEvents {
     /// Ignores an event that is not about a group.
     #[cold]
     pub fn record(&mut self, at: Timestamp, event: &LogEvent) {
-        let [("group", id), fields @ ..] = &event.fields[..] else { return };
+        let [Field { name: "group", value: id, .. }, fields @ ..] = &event.fields[..] else { return };
         if id.len() > GROUP_ID_SIZE_MAX {
             return;
         }
@@ -46,7 +57,12 @@ impl GroupEvents {
         if events.len() == GROUP_EVENTS_COUNT_MAX {
             events.pop_front();
         }
-        events.push_back(GroupEvent { at, message: event.message, fields: fields.to_vec() });
+        events.push_back(GroupEvent {
+            at,
+            message: event.message,
+            kind: event.kind,
+            fields: fields.to_vec(),
+        });
         self.size += size_of_group(&id, &events);
         self.last_sequence += 1;
         self.by_sequence.insert(self.last_sequence, Arc::clone(&id));
@@ -73,7 +89,7 @@ impl GroupEvents {
 }
 
 fn size_of_group(id: &str, events: &VecDeque<GroupEvent>) -> usize {
-    let fields = events.iter().flat_map(|event| &event.fields).map(|(_, value)| OVERHEAD_SIZE + value.len());
+    let fields = events.iter().flat_map(|event| &event.fields).map(|field| OVERHEAD_SIZE + field.value.len());
     id.len() + (4 + events.len()) * OVERHEAD_SIZE + fields.sum::<usize>()
 }
 
@@ -83,6 +99,19 @@ mod tests {
 
     fn record(events: &mut GroupEvents, at: i64, group: &str) {
         events.record(Timestamp(at), &LogEvent::info("m").with("group", group).with("reason", "r"));
+    }
+
+    #[test]
+    fn fields_that_name_topics_are_hidden_whatever_the_message_says() {
+        let mut events = GroupEvents::default();
+        let event = LogEvent::info("m").with("group", "g").with_topics("reason", "private is missing");
+        events.record(Timestamp(0), &event.with("epoch", 1));
+        let names = |hides_topics| {
+            let stored = events.of("g");
+            Vec::from_iter(stored.iter().flat_map(|it| it.fields(hides_topics)).map(|field| field.name))
+        };
+        assert_eq!(names(false), ["reason", "epoch"]);
+        assert_eq!(names(true), ["epoch"]);
     }
 
     #[test]

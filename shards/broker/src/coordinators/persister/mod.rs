@@ -196,7 +196,7 @@ impl Persister {
     /// Ends a pass: sends one request on each route that is free.
     pub fn finish(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
         if let Some(event) = self.warning.take() {
-            effects.log(Level::Warn, event.message, event.fields);
+            effects.log(Level::Warn, event.message, event.fields.into_iter().map(Into::into).collect());
         }
         for route in std::mem::take(&mut self.ready) {
             let numbers = self.next_batch(route);
