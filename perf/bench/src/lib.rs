@@ -33,10 +33,10 @@ pub use args::{HELP, HELP_COMPARE, HELP_MERGE, help};
 pub use host::raise_open_files_limit;
 
 use args::{Command, RunArgs};
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use kafka_client::signals;
 use result::Run;
-use std::io::{ErrorKind, Write as _};
+use std::io::{self, Write as _};
 use std::path::Path;
 use target::Target;
 use workload::{BUILT_IN, Workload};
@@ -175,7 +175,7 @@ fn temporary(path: &str) -> String {
 fn print(text: &str) -> Result<(), String> {
     let mut out = std::io::stdout().lock();
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
-        Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(format!("standard output: {error}")),
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(format!("standard output: {error}")),
         _ => Ok(()),
     }
 }
@@ -192,7 +192,7 @@ fn visible(text: &str) -> String {
 
 /// The messages of an exception and its causes, without Java's class names.
 fn explain(error: &Exception) -> String {
-    let own = if error.class.ends_with("NoSuchFileException") {
+    let own = if error.kind == ErrorKind::NoSuchFile {
         format!("{}: no such file", error.message())
     } else {
         error.message().to_owned()

@@ -156,7 +156,8 @@ impl Target {
                 }
             });
             // A request that timed out may have been applied.
-            if result.as_ref().err().is_none_or(|error| error.is("Timeout") && attempts > 0) {
+            if result.as_ref().err().is_none_or(|error| error.is(ErrorCode::RequestTimedOut) && attempts > 0)
+            {
                 self.topics.push(name);
             }
             result?;
@@ -197,9 +198,9 @@ impl Target {
         let delete = || {
             let mut cluster = self.admin()?;
             for topics in self.topics.chunks(100) {
-                cluster
-                    .delete_topics(topics)
-                    .or_else(|error| if error.is("UnknownTopicOrPartition") { Ok(()) } else { Err(error) })?;
+                cluster.delete_topics(topics).or_else(|error| {
+                    if error.is(ErrorCode::UnknownTopicOrPartition) { Ok(()) } else { Err(error) }
+                })?;
             }
             // A group that cannot be deleted is harmless: it has no offsets left, so the coordinator expires
             // it.

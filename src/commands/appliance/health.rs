@@ -6,6 +6,7 @@ use kafka_client::cluster::{Cluster, Route, Topic};
 use kafka_client::failure::Exception;
 use kafka_client::health::partitions::Degraded;
 use kafka_client::health::quorum::{self, Quorum};
+use protocol::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
 type Moves = BTreeMap<PartitionName, Reassignment>;
@@ -33,7 +34,9 @@ pub fn has_leader(cluster: &mut Cluster, id: &str) -> Option<bool> {
     cluster.id().ok().filter(|found| found == id)?;
     match quorum::load(cluster) {
         Ok(quorum) => Some(quorum.leader_id >= 0),
-        Err(it) => (it.is("Timeout") || it.is("NotLeaderOrFollower")).then_some(false),
+        Err(it) => {
+            (it.is(ErrorCode::RequestTimedOut) || it.is(ErrorCode::NotLeaderOrFollower)).then_some(false)
+        }
     }
 }
 

@@ -25,7 +25,7 @@ pub use upgrade::{defaults_notice, takeover_notice};
 use crate::args::{self, Exit, Reader};
 use crate::output;
 use kafka_client::cluster::Cluster;
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use metadata::config::Props;
 use report::Report;
 use std::time::Duration;
@@ -181,7 +181,7 @@ fn client(servers: &str, props: Props, timeout: Duration) -> Result<Cluster, Exc
 fn describe(exception: &Exception) -> String {
     match exception.cause.as_deref() {
         Some(cause) => describe(cause),
-        None if exception.message().starts_with("Timed out waiting for a node") => "no connection".to_owned(),
+        None if exception.kind == ErrorKind::NoConnection => "no connection".to_owned(),
         None => exception.message().trim_end_matches('.').to_owned(),
     }
 }

@@ -155,7 +155,7 @@ impl Survey {
             self.features.extend(features);
             match configs {
                 Ok(entries) => node.configs = Some(Configs::new(&entries)),
-                Err(exception) if exception.is("ClusterAuthorization") => {
+                Err(exception) if exception.is(ErrorCode::ClusterAuthorizationFailed) => {
                     report
                         .lacks(DESCRIBE_CLUSTER_CONFIGS, "The configs and plugins of these brokers")
                         .node(id);
@@ -220,7 +220,7 @@ impl Survey {
                     addresses.extend(found.map(|it| (node.node_id, address(&it.host, it.port))));
                 }
             }
-            Err(exception) if exception.is("Timeout") => {
+            Err(exception) if exception.is(ErrorCode::RequestTimedOut) => {
                 let message = "The controller quorum does not respond, so it may have no leader";
                 report.blocker("quorum", message, "Restore the quorum first.");
             }
@@ -246,10 +246,10 @@ impl Survey {
                 Ok(entries) => node.configs = Some(Configs::new(&entries)),
                 Err(exception) => {
                     let cause = match exception {
-                        it if it.is("UnsupportedVersion") => {
+                        it if it.is(ErrorCode::UnsupportedVersion) => {
                             "Kafka describes them only from 3.7 on".to_owned()
                         }
-                        it if it.is("ClusterAuthorization") => {
+                        it if it.is(ErrorCode::ClusterAuthorizationFailed) => {
                             format!("it lacks {DESCRIBE_CLUSTER_CONFIGS} there")
                         }
                         it => describe(&it),
@@ -524,7 +524,7 @@ fn failed(
     what: &str,
     node: Option<i32>,
 ) {
-    let finding = match exception.is("ClusterAuthorization") {
+    let finding = match exception.is(ErrorCode::ClusterAuthorizationFailed) {
         true => report.lacks(permission, what),
         false => report.unseen("connection", format!("{what}: {}", describe(exception)), AGAIN),
     };

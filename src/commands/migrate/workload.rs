@@ -21,7 +21,7 @@ use protocol::client::metadata::MetadataRequest;
 use protocol::compress::Codec;
 use protocol::enums::AclOperation;
 use protocol::records::Batches;
-use protocol::{ApiKey, Offset};
+use protocol::{ApiKey, ErrorCode, Offset};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -453,7 +453,7 @@ fn count_consumers(cluster: &mut Cluster, growths: &[Growth]) -> Option<(f64, f6
     for group in cluster.describe_groups(&Vec::from_iter(listed.map(|group| group.id))).into_values() {
         let group = match group {
             Ok(group) => group,
-            Err(exception) if exception.is("Timeout") => return None,
+            Err(exception) if exception.is(ErrorCode::RequestTimedOut) => return None,
             Err(_) => continue,
         };
         let of_member =

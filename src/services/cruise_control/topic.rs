@@ -10,6 +10,7 @@ use kafka_client::admin::configs::{Op, Resource};
 use kafka_client::admin::topics::{add_partitions, create_topic};
 use kafka_client::cluster::{Cluster, Topic};
 use kafka_client::failure::Exception;
+use protocol::ErrorCode;
 use protocol::client::create_partitions::CreatePartitionsTopic;
 use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig};
 use std::time::Duration;
@@ -23,7 +24,7 @@ pub fn prepare(config: &Config, security: Security, block_time_max: Duration) ->
     let Some(creation) = &config.creation else { return Ok(()) };
     let Some(topic) = existing else { return create(&mut cluster, &config.topic, creation) };
     if let Err(exception) = update(&mut cluster, &topic, creation) {
-        if exception.is("Timeout") {
+        if exception.is(ErrorCode::RequestTimedOut) {
             return Err(exception);
         }
         // A principal that may only write to the topic can still report.
@@ -45,7 +46,7 @@ fn create(cluster: &mut Cluster, name: &str, creation: &Creation) -> Result<(), 
         assignments: Vec::new(),
         configs: configs.collect(),
     };
-    ignoring("TopicExists", create_topic(cluster, topic)?.map(drop))
+    ignoring(ErrorCode::TopicAlreadyExists, create_topic(cluster, topic)?.map(drop))
 }
 
 fn update(cluster: &mut Cluster, topic: &Topic, creation: &Creation) -> Result<(), Exception> {
@@ -63,13 +64,13 @@ fn update(cluster: &mut Cluster, topic: &Topic, creation: &Creation) -> Result<(
         return Ok(());
     }
     let topic = CreatePartitionsTopic { name: topic.name.as_str().into(), count, assignments: None };
-    ignoring("InvalidPartitions", add_partitions(cluster, vec![topic]))
+    ignoring(ErrorCode::InvalidPartitions, add_partitions(cluster, vec![topic]))
 }
 
 fn retention(creation: &Creation) -> [(&'static str, String); 2] {
     [("retention.ms", creation.retention_ms.to_string()), ("cleanup.policy", "delete".to_owned())]
 }
 
-fn ignoring(name: &str, result: Result<(), Exception>) -> Result<(), Exception> {
-    result.or_else(|exception| if exception.is(name) { Ok(()) } else { Err(exception) })
+fn ignoring(code: ErrorCode, result: Result<(), Exception>) -> Result<(), Exception> {
+    result.or_else(|exception| if exception.is(code) { Ok(()) } else { Err(exception) })
 }

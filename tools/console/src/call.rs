@@ -1,7 +1,8 @@
 //! One call of the console's JSON API, and its result. It knows nothing of HTTP beyond methods and status
 //! codes.
 
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
+use protocol::ErrorCode;
 use serde_json::{Value, json};
 use std::str::FromStr;
 
@@ -125,23 +126,20 @@ impl Failure {
 impl From<Exception> for Failure {
     fn from(mut exception: Exception) -> Self {
         // The tools wrap exceptions as Java's futures do.
-        let is_wrapper =
-            |class: &str| class.ends_with(".ExecutionException") || class.ends_with(".RuntimeException");
-        while let Some(cause) = exception.cause.take_if(|_| is_wrapper(&exception.class)) {
+        let is_wrapper = |kind: &ErrorKind| matches!(kind, ErrorKind::Execution | ErrorKind::Runtime);
+        while let Some(cause) = exception.cause.take_if(|_| is_wrapper(&exception.kind)) {
             exception = *cause;
         }
-        let class = exception.class.rsplit('.').next().unwrap_or_default();
-        let kind = Kind::of_exception(class.trim_end_matches("Exception"));
         let message = match &exception.cause {
-            Some(cause) if exception.is("Timeout") => {
+            Some(cause) if exception.is(ErrorCode::RequestTimedOut) => {
                 format!("The cluster did not respond in time. The last error was: {}", cause.message())
             }
-            None if exception.message().starts_with("Timed out waiting for a node assignment") => {
+            None if exception.kind == ErrorKind::NoConnection => {
                 "No connection to the broker could be established. It may be down.".to_owned()
             }
             _ => exception.message().to_owned(),
         };
-        Self { kind, message, kafka: exception.class.contains(".kafka.common.").then(|| class.to_owned()) }
+        Self { kind: Kind::of_error(&exception.kind), message, kafka: exception.kind.kafka_name() }
     }
 }
 
@@ -176,20 +174,78 @@ impl Kind {
         }
     }
 
-    /// `name` is the class without its package and without `Exception`.
-    fn of_exception(name: &str) -> Self {
-        match name {
-            "SaslAuthentication" => Self::Unauthenticated,
-            "UnknownTopicOrPartition" | "UnknownTopicId" => Self::NotFound,
-            "TopicExists" | "GroupNotEmpty" | "GroupSubscribedToTopic" | "UnknownMemberId" => Self::Conflict,
-            "ReassignmentInProgress" | "RebalanceInProgress" | "TopicDeletionDisabled" => Self::Conflict,
-            "ThrottlingQuotaExceeded" => Self::Busy,
-            "IllegalArgument" | "NumberFormat" | "Terse" | "Config" | "PolicyViolation" => Self::Invalid,
-            "RecordTooLarge" | "RecordBatchTooLarge" | "OffsetOutOfRange" => Self::Invalid,
-            "UnacceptableCredential" => Self::Invalid,
-            _ if name.ends_with("Authorization") => Self::Denied,
-            _ if name.ends_with("NotFound") => Self::NotFound,
-            _ if name.starts_with("Invalid") => Self::Invalid,
+    fn of_error(kind: &ErrorKind) -> Self {
+        match kind {
+            ErrorKind::Code(code) => Self::of_code(*code),
+            ErrorKind::CannotOpenFile | ErrorKind::ClassNotFound => Self::NotFound,
+            ErrorKind::Config
+            | ErrorKind::IllegalArgument
+            | ErrorKind::InvalidValue { .. }
+            | ErrorKind::MalformedRecord
+            | ErrorKind::NumberFormat
+            | ErrorKind::Terse => Self::Invalid,
+            _ => Self::Unavailable,
+        }
+    }
+
+    fn of_code(code: ErrorCode) -> Self {
+        match code {
+            ErrorCode::SaslAuthenticationFailed => Self::Unauthenticated,
+            ErrorCode::TopicAuthorizationFailed
+            | ErrorCode::GroupAuthorizationFailed
+            | ErrorCode::ClusterAuthorizationFailed
+            | ErrorCode::TransactionalIdAuthorizationFailed
+            | ErrorCode::DelegationTokenAuthorizationFailed => Self::Denied,
+            ErrorCode::UnknownTopicOrPartition
+            | ErrorCode::LogDirNotFound
+            | ErrorCode::DelegationTokenNotFound
+            | ErrorCode::GroupIdNotFound
+            | ErrorCode::FetchSessionIdNotFound
+            | ErrorCode::ListenerNotFound
+            | ErrorCode::ResourceNotFound
+            | ErrorCode::SnapshotNotFound
+            | ErrorCode::UnknownTopicId
+            | ErrorCode::TransactionalIdNotFound
+            | ErrorCode::ShareSessionNotFound
+            | ErrorCode::VoterNotFound => Self::NotFound,
+            ErrorCode::UnknownMemberId
+            | ErrorCode::RebalanceInProgress
+            | ErrorCode::TopicAlreadyExists
+            | ErrorCode::ReassignmentInProgress
+            | ErrorCode::NonEmptyGroup
+            | ErrorCode::TopicDeletionDisabled
+            | ErrorCode::GroupSubscribedToTopic => Self::Conflict,
+            ErrorCode::ThrottlingQuotaExceeded => Self::Busy,
+            ErrorCode::OffsetOutOfRange
+            | ErrorCode::InvalidFetchSize
+            | ErrorCode::MessageTooLarge
+            | ErrorCode::InvalidTopicException
+            | ErrorCode::RecordListTooLarge
+            | ErrorCode::InvalidRequiredAcks
+            | ErrorCode::InvalidGroupId
+            | ErrorCode::InvalidSessionTimeout
+            | ErrorCode::InvalidCommitOffsetSize
+            | ErrorCode::InvalidTimestamp
+            | ErrorCode::InvalidPartitions
+            | ErrorCode::InvalidReplicationFactor
+            | ErrorCode::InvalidReplicaAssignment
+            | ErrorCode::InvalidConfig
+            | ErrorCode::InvalidRequest
+            | ErrorCode::PolicyViolation
+            | ErrorCode::InvalidProducerEpoch
+            | ErrorCode::InvalidTxnState
+            | ErrorCode::InvalidProducerIdMapping
+            | ErrorCode::InvalidTransactionTimeout
+            | ErrorCode::InvalidPrincipalType
+            | ErrorCode::InvalidFetchSessionEpoch
+            | ErrorCode::InvalidRecord
+            | ErrorCode::UnacceptableCredential
+            | ErrorCode::InvalidUpdateVersion
+            | ErrorCode::InvalidRegistration
+            | ErrorCode::InvalidRecordState
+            | ErrorCode::InvalidShareSessionEpoch
+            | ErrorCode::InvalidVoterKey
+            | ErrorCode::InvalidRegularExpression => Self::Invalid,
             _ => Self::Unavailable,
         }
     }
@@ -198,7 +254,6 @@ impl Kind {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::ErrorCode;
 
     #[test]
     fn kafka_error_codes_map_to_http_statuses() {

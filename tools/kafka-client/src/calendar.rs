@@ -1,6 +1,6 @@
 //! Dates as Kafka's scripts write and read them. All times are UTC.
 
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use crate::warning::warn;
 use chrono::{DateTime, Datelike, NaiveDate, Timelike};
 use regex::Regex;
@@ -65,9 +65,8 @@ pub fn ago(ms: i64) -> i64 {
 /// is skipped.
 pub fn date_time(text: &str) -> Result<i64, Exception> {
     const FORM: &str = "expected YYYY-MM-DDThh:mm:ss.sss, optionally with Z or an offset such as +02:00";
-    let wrong = |why: &str| {
-        Exception::new("java.text.ParseException", format!("Unparseable date: \"{text}\": {why}"))
-    };
+    let wrong =
+        |why: &str| Exception::new(ErrorKind::DateFormat, format!("Unparseable date: \"{text}\": {why}"));
     let form = Regex::new(
         r"(?-u)^(\d{1,4})-(\d\d?)-(\d\d?)T(\d\d?):(\d\d?):(\d\d?)(?:\.(\d{1,12}))?(?:(?:Z|([+-])(\d\d)(?::?(\d\d))?)(?:\[[ -~]*\])?)?$",
     );
@@ -96,10 +95,7 @@ pub fn date_time(text: &str) -> Result<i64, Exception> {
 
 /// Parses an ISO 8601 duration such as `P1DT2H3M4.5S` into milliseconds.
 pub fn duration(text: &str) -> Result<i64, Exception> {
-    let wrong = || {
-        let class = "java.time.format.DateTimeParseException";
-        Exception::new(class, "Text cannot be parsed to a Duration")
-    };
+    let wrong = || Exception::new(ErrorKind::DurationFormat, "Text cannot be parsed to a Duration");
     let (sign, body) = match text.strip_prefix('-') {
         Some(body) => (-1, body),
         None => (1, text.trim_prefix('+')),

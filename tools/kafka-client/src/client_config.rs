@@ -10,7 +10,7 @@
 
 mod values;
 
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use crate::warning::{did_you_mean, warn};
 use crate::{files, providers};
 use Client::{Admin, Consumer, Producer, ShareConsumer};
@@ -45,7 +45,6 @@ enum Support {
 }
 
 pub const ALL: &[Client] = &[Admin, Producer, Consumer, ShareConsumer];
-const CONFIG_EXCEPTION: &str = "org.apache.kafka.common.config.ConfigException";
 
 /// A name that ends in a dot stands for every key that starts with it.
 const TABLE: &[(Support, &[&str])] = &[
@@ -219,7 +218,7 @@ pub fn checked(props: Props, clients: &[Client]) -> Result<Props, Exception> {
 
 /// Replaces the variables of config providers. A second call changes nothing.
 pub fn resolve(props: &mut Props) -> Result<(), Exception> {
-    providers::resolve(props).map_err(|error| Exception::new(CONFIG_EXCEPTION, error.message))?;
+    providers::resolve(props).map_err(|error| Exception::new(ErrorKind::Config, error.message))?;
     let protocol =
         props.get("security.protocol").map_or("PLAINTEXT".to_owned(), |text| text.trim().to_uppercase());
     // In the file of a controller, which `add-controller` needs, these settings are for its listeners.
@@ -266,7 +265,7 @@ pub fn check(location: &str, key: &str, value: &str, clients: &[Client]) -> Resu
             if [Producer, Consumer, ShareConsumer].iter().any(|it| clients.contains(it)) =>
         {
             return Err(Exception::new(
-                CONFIG_EXCEPTION,
+                ErrorKind::Config,
                 format!("{location}: {key} is not supported: {why}"),
             ));
         }

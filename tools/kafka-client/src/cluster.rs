@@ -11,7 +11,7 @@
 use crate::address::{self, Address};
 use crate::admin::batches::{ByName, only};
 use crate::client_config::{self, Client};
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use crate::signals;
 use crate::{calendar, dial, warning};
 use client::{Connection, Error, Security};
@@ -110,13 +110,14 @@ impl Cluster {
         client_config::resolve(&mut config)?;
         let ms = |key: &str, default: u64| match config.get(key) {
             None => Ok(Duration::from_millis(default)),
-            Some(text) => text.trim().parse().map(timeout).map_err(|_| {
-                let why = format!("Invalid value {text} for configuration {key}: Not a number of type INT");
-                Exception::new("org.apache.kafka.common.config.ConfigException", why)
-            }),
+            Some(text) => text
+                .trim()
+                .parse()
+                .map(timeout)
+                .map_err(|_| Exception::invalid_value(key, text, "Not a number of type INT")),
         };
-        let security = Security::from_properties(&config)
-            .map_err(|cause| Exception::new("org.apache.kafka.common.config.ConfigException", cause))?;
+        let security =
+            Security::from_properties(&config).map_err(|cause| Exception::new(ErrorKind::Config, cause))?;
         let key = if uses_controllers { "bootstrap.controllers" } else { "bootstrap.servers" };
         let bootstrap = resolvable(servers, key)?;
         Ok(Self {
@@ -448,7 +449,7 @@ impl Cluster {
                     if !self.nodes.contains_key(&id) {
                         self.nodes.clear();
                         return Err(Exception::kafka(
-                            "BrokerNotAvailable",
+                            ErrorCode::BrokerNotAvailable,
                             format!("Broker {id} is not running."),
                         ));
                     }
@@ -470,7 +471,7 @@ impl Cluster {
             }
             if self.is_over(deadline) {
                 let why = format!("Timed out waiting for a node assignment. Call: {name}");
-                return Err(Exception::kafka("Timeout", why));
+                return Err(Exception::new(ErrorKind::NoConnection, why));
             }
             self.nodes.clear();
             self.coordinators.clear();
@@ -570,9 +571,9 @@ fn timeout(ms: u64) -> Duration {
 /// The addresses of a bootstrap list. All must be well-formed, and at least one must resolve.
 fn resolvable(servers: &str, key: &str) -> Result<Vec<String>, Exception> {
     let failed = |why: String| {
-        let cause = Exception::new("org.apache.kafka.common.config.ConfigException", why);
+        let cause = Exception::new(ErrorKind::Config, why);
         let text = "Failed to create new KafkaAdminClient";
-        Exception::new("org.apache.kafka.common.KafkaException", text).because(cause)
+        Exception::new(ErrorKind::Kafka, text).because(cause)
     };
     let mut addresses = Vec::new();
     let mut is_any_found = false;
@@ -616,17 +617,20 @@ pub fn checked(code: i16, message: Option<&str>) -> Result<(), Error> {
 pub fn exception_of(error: &Error) -> Exception {
     match error {
         Error::Kafka { code, message } => Exception::of_code(*code, message.as_deref()),
-        Error::NoVersion(key) => {
-            Exception::kafka("UnsupportedVersion", format!("The node does not support {}", key.name()))
-        }
+        Error::NoVersion(key) => Exception::kafka(
+            ErrorCode::UnsupportedVersion,
+            format!("The node does not support {}", key.name()),
+        ),
         Error::Encode(_) => {
-            Exception::kafka("UnsupportedVersion", "The broker does not support what was asked for")
+            Exception::kafka(ErrorCode::UnsupportedVersion, "The broker does not support what was asked for")
         }
-        Error::Tls(cause) => Exception::kafka("SslAuthentication", format!("SSL handshake failed: {cause}")),
-        Error::Sasl(cause) => Exception::kafka("SaslAuthentication", cause.as_str()),
-        Error::Timeout => Exception::kafka("Timeout", "The request timed out."),
+        Error::Tls(cause) => {
+            Exception::new(ErrorKind::SslAuthentication, format!("SSL handshake failed: {cause}"))
+        }
+        Error::Sasl(cause) => Exception::kafka(ErrorCode::SaslAuthenticationFailed, cause.as_str()),
+        Error::Timeout => Exception::kafka(ErrorCode::RequestTimedOut, "The request timed out."),
         Error::Closed | Error::Io(_) => Exception::of_code(ErrorCode::NetworkException.code(), None),
-        other => Exception::new("org.apache.kafka.common.KafkaException", other.to_string()),
+        other => Exception::new(ErrorKind::Kafka, other.to_string()),
     }
 }
 
@@ -643,7 +647,7 @@ fn timed_out(name: &str, tries: u32, cause: Exception) -> Exception {
     let plural = if tries == 1 { "" } else { "s" };
     let why =
         format!("Call(callName={name}, tries={tries}) timed out at {now} after {tries} attempt{plural}");
-    Exception { cause: Some(Box::new(cause)), ..Exception::kafka("Timeout", why) }
+    Exception { cause: Some(Box::new(cause)), ..Exception::kafka(ErrorCode::RequestTimedOut, why) }
 }
 
 fn topic(row: protocol::client::metadata::MetadataResponseTopic<'_>) -> Topic {

@@ -6,13 +6,13 @@
 //!
 //! Invariant: an error names the file, and the line where there is one.
 
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use crate::warning::warn;
 use metadata::config::Props;
 use metadata::config::properties::{self, BYTE_ORDER_MARK, Entry};
 use std::collections::HashMap;
 use std::fmt::Write as _;
-use std::io::{ErrorKind, Read as _};
+use std::io::{self, Read as _};
 
 const SIZE_BYTES_MAX: u64 = 1 << 30;
 
@@ -97,8 +97,8 @@ fn bytes(path: &str) -> Result<Vec<u8>, Exception> {
             Err(unreadable(format!("{path}: the file is larger than 1 GiB")))
         }
         Ok(_) => Ok(bytes),
-        Err(error) if error.kind() == ErrorKind::NotFound => {
-            Err(Exception::new("java.nio.file.NoSuchFileException", path))
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            Err(Exception::new(ErrorKind::NoSuchFile, path))
         }
         Err(error) => Err(unreadable(format!("{path}: {error}"))),
     }
@@ -168,7 +168,7 @@ fn parse_unicode(path: &str, text: &str) -> Result<Vec<Entry>, Exception> {
 }
 
 fn unreadable(why: String) -> Exception {
-    Exception::new("java.io.IOException", why)
+    Exception::new(ErrorKind::Io, why)
 }
 
 #[cfg(test)]

@@ -1,14 +1,10 @@
 //! Reads JSON input files. Invalid input fails with the exceptions of Kafka's scripts.
 
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use crate::files;
 use crate::warning::{did_you_mean, warn};
 use serde_json::Value;
 use std::collections::BTreeSet;
-
-pub const ADMIN_OPERATION: &str = "org.apache.kafka.tools.AdminOperationException";
-pub const ADMIN_COMMAND_FAILED: &str = "org.apache.kafka.tools.AdminCommandFailedException";
-const MAPPING: &str = "com.fasterxml.jackson.databind.JsonMappingException";
 
 /// Reads the object in a file and hands it to `decode`. Errors in its syntax or its types name the file.
 ///
@@ -19,21 +15,26 @@ pub fn load<T>(
     decode: impl FnOnce(&Value) -> Result<T, Exception>,
 ) -> Result<T, Exception> {
     let unreadable =
-        |cause| Exception::new("java.io.IOException", format!("Unable to read file {path}")).because(cause);
+        |cause| Exception::new(ErrorKind::Io, format!("Unable to read file {path}")).because(cause);
     let text = files::text(path).map_err(unreadable)?;
     let invalid = |why: String| {
-        Exception::new(ADMIN_OPERATION, format!("The input string is not a valid JSON: {path}: {why}"))
+        Exception::new(
+            ErrorKind::OperationFailed,
+            format!("The input string is not a valid JSON: {path}: {why}"),
+        )
     };
     let mut values = serde_json::Deserializer::from_str(&text).into_iter::<Value>();
     let root = values.next().ok_or_else(|| invalid("the file is empty".to_owned()))?;
     let root = root.map_err(|error| invalid(error.to_string()))?;
-    let located = |exception: Exception| match exception.class.as_str() {
-        MAPPING => Exception::new(MAPPING, format!("{path}: {}", exception.message())),
+    let located = |exception: Exception| match exception.kind {
+        ErrorKind::JsonMapping => {
+            Exception::new(ErrorKind::JsonMapping, format!("{path}: {}", exception.message()))
+        }
         _ => exception,
     };
     if !root.is_object() {
         return Err(located(Exception::new(
-            MAPPING,
+            ErrorKind::JsonMapping,
             format!("Expected JSON object, received {}", excerpt(&root)),
         )));
     }
@@ -57,9 +58,10 @@ pub fn load<T>(
 pub fn check_version(file: &Value) -> Result<(), Exception> {
     match if file.get("version").is_some() { int(file, "version")? } else { 1 } {
         1 => Ok(()),
-        version => {
-            Err(Exception::new(ADMIN_OPERATION, format!("Not supported version field value {version}")))
-        }
+        version => Err(Exception::new(
+            ErrorKind::OperationFailed,
+            format!("Not supported version field value {version}"),
+        )),
     }
 }
 
@@ -69,7 +71,7 @@ fn excerpt(value: &Value) -> String {
 }
 
 fn mismatch(what: &str, value: &Value) -> Exception {
-    Exception::new(MAPPING, format!("Expected `{what}` value, received {}", excerpt(value)))
+    Exception::new(ErrorKind::JsonMapping, format!("Expected `{what}` value, received {}", excerpt(value)))
 }
 
 fn typed<T>(
@@ -85,7 +87,7 @@ fn typed<T>(
             excerpt(value),
             excerpt(object)
         );
-        Exception::new(MAPPING, why)
+        Exception::new(ErrorKind::JsonMapping, why)
     })
 }
 
@@ -99,7 +101,12 @@ fn as_text(value: &Value) -> Option<String> {
 
 /// Returns a required field.
 pub fn field<'a>(object: &'a Value, name: &str) -> Result<&'a Value, Exception> {
-    let absent = || Exception::new(MAPPING, format!("No such field exists: `{name}` in {}", excerpt(object)));
+    let absent = || {
+        Exception::new(
+            ErrorKind::JsonMapping,
+            format!("No such field exists: `{name}` in {}", excerpt(object)),
+        )
+    };
     object.get(name).ok_or_else(absent)
 }
 

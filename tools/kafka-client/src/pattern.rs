@@ -1,6 +1,6 @@
 //! Topic patterns: Java regular expressions that must match the whole name.
 
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use fancy_regex::Regex;
 use security::pattern::from_java;
 
@@ -14,7 +14,7 @@ impl TopicPattern {
     pub fn new(text: &str) -> Result<Self, Exception> {
         let text = text.trim().replace(',', "|").replace(' ', "");
         let text = text.trim_matches(['"', '\'']);
-        let wrong = |_| Exception::new("java.lang.RuntimeException", format!("{text} is an invalid regex."));
+        let wrong = |_| Exception::new(ErrorKind::Runtime, format!("{text} is an invalid regex."));
         FullMatch::new(text).map(|whole| Self { whole }).map_err(wrong)
     }
 
@@ -35,9 +35,7 @@ impl FullMatch {
         let text = &from_java(text).unwrap_or_else(|| text.to_owned());
         // The pattern is compiled alone first, so that its parentheses cannot close the enclosing group.
         let regex = Regex::new(text).and_then(|_| Regex::new(&format!("^(?:{text})$")));
-        let wrong = |why: fancy_regex::Error| {
-            Exception::new("java.util.regex.PatternSyntaxException", why.to_string())
-        };
+        let wrong = |why: fancy_regex::Error| Exception::new(ErrorKind::PatternSyntax, why.to_string());
         regex.map(Self).map_err(wrong)
     }
 

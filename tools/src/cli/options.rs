@@ -14,7 +14,7 @@ mod nested;
 use crate::cli::{EarlyExit, help};
 use crate::{Grammar, Tool};
 use kafka_client::cluster::{self, Cluster};
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception, OptionError};
 use kafka_client::warning::{did_you_mean, warn};
 use std::str::FromStr;
 
@@ -271,8 +271,8 @@ impl Options {
         text.parse().map(Some).map_err(|_| {
             let message = format!("Cannot parse argument '{text}' of option {}", self.opt(name).names[0]);
             let number = Exception::number(text);
-            let between = Exception::new("joptsimple.internal.ReflectionException", number.to_string());
-            Exception::new("joptsimple.OptionArgumentConversionException", message)
+            let between = Exception::new(ErrorKind::Option(OptionError::Reflection), number.to_string());
+            Exception::new(ErrorKind::Option(OptionError::ArgumentConversion), message)
                 .because(between.because(number))
                 .into()
         })

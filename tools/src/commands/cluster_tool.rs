@@ -7,7 +7,8 @@ use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::entry_result;
 use kafka_client::balance::{Admin, hidden_topics};
 use kafka_client::cluster::{Cluster, Route, checked, load};
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
+use protocol::ErrorCode;
 use protocol::client::describe_cluster::DescribeClusterRequest;
 use protocol::client::unregister_controller::UnregisterControllerRequest;
 
@@ -71,9 +72,8 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let old = options.value("config");
     let new = options.value("command-config");
     if old.is_some() && new.is_some() {
-        let class = "net.sourceforge.argparse4j.inf.ArgumentParserException";
         let why = "--config and --command-config cannot be specified together.";
-        return Err(Exception::new(class, why).into());
+        return Err(Exception::new(ErrorKind::ArgumentConflict, why).into());
     }
     if old.is_some() {
         writeln!(
@@ -108,7 +108,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
                     let who = if kind == "broker" { "Broker" } else { "Controller" };
                     writeln!(streams.out, "{who} {id} is no longer registered.")?;
                 }
-                Err(exception) if exception.is("UnsupportedVersion") => {
+                Err(exception) if exception.is(ErrorCode::UnsupportedVersion) => {
                     writeln!(
                         streams.out,
                         "The target cluster does not support the {kind} unregistration API."
@@ -172,7 +172,7 @@ fn endpoints(
         checked(response.error_code, response.error_message.as_deref()).map(|()| response.into_owned())
     });
     let mut nodes = match response {
-        Err(exception) if exception.is("UnsupportedVersion") => {
+        Err(exception) if exception.is(ErrorCode::UnsupportedVersion) => {
             return Ok(writeln!(streams.out, "{}", exception.message())?);
         }
         response => response.map_err(Exception::executed)?.brokers,

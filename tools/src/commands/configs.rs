@@ -11,8 +11,9 @@ use crate::cli::options::{COMMAND_CONFIG, Opt, Options};
 use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::cluster::{Cluster, load};
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use metadata::config::Props;
+use protocol::ErrorCode;
 use std::collections::BTreeMap;
 use std::net::ToSocketAddrs;
 
@@ -128,10 +129,10 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         Err(EarlyExit::Thrown(exception)) => exception,
         done => return done.map(|()| 0),
     };
-    let is_plain = exception.class == "java.lang.IllegalArgumentException"
-        || exception.class.starts_with("joptsimple.")
-        || exception.is("InvalidConfiguration")
-        || exception.is("UnsupportedVersion");
+    let is_plain = exception.kind == ErrorKind::IllegalArgument
+        || exception.is_option_error()
+        || exception.is(ErrorCode::InvalidConfig)
+        || exception.is(ErrorCode::UnsupportedVersion);
     Err(EarlyExit::Stopped(if is_plain {
         format!("{}\n", exception.message())
     } else {

@@ -16,8 +16,9 @@ use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::groups::{Commits, Described, Listed};
 use kafka_client::admin::offsets::{LATEST, Offsets, PartitionName};
 use kafka_client::cluster::{Cluster, find_topic};
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use kafka_client::hashed;
+use protocol::ErrorCode;
 use regex::bytes::RegexBuilder;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -103,7 +104,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     match act(options, streams) {
         Ok(()) => Ok(0),
         Err(EarlyExit::Thrown(exception)) => {
-            if exception.class == "java.lang.IllegalArgumentException" {
+            if exception.kind == ErrorKind::IllegalArgument {
                 return Err(EarlyExit::Usage(exception.message().to_owned()));
             }
             let why = format!("Executing consumer group command failed due to {}", exception.message());
@@ -394,16 +395,21 @@ pub(crate) fn delete_offsets(
     match whole {
         None => writeln!(streams.out, "Request succeeded for deleting offsets from group {group}.")?,
         Some(exception)
-            if ["InvalidGroupId", "GroupIdNotFound", "GroupAuthorization", "GroupNotEmpty"]
-                .iter()
-                .any(|name| exception.is(name)) =>
+            if exception.is_any(&[
+                ErrorCode::InvalidGroupId,
+                ErrorCode::GroupIdNotFound,
+                ErrorCode::GroupAuthorizationFailed,
+                ErrorCode::NonEmptyGroup,
+            ]) =>
         {
             print_error(streams, exception.message())?;
         }
         Some(exception)
-            if ["GroupSubscribedToTopic", "TopicAuthorization", "UnknownTopicOrPartition"]
-                .iter()
-                .any(|name| exception.is(name)) =>
+            if exception.is_any(&[
+                ErrorCode::GroupSubscribedToTopic,
+                ErrorCode::TopicAuthorizationFailed,
+                ErrorCode::UnknownTopicOrPartition,
+            ]) =>
         {
             print_error(streams, "Encountered some partition-level error, see the follow-up details.")?;
         }
@@ -439,7 +445,8 @@ fn reset_offsets(
     }
     let from_file = reset::read(options, &groups)?;
     let described = cluster.describe_groups(&groups);
-    let is_unknown = |id: &&String| described[*id].as_ref().is_err_and(|it| it.is("GroupIdNotFound"));
+    let is_unknown =
+        |id: &&String| described[*id].as_ref().is_err_and(|it| it.is(ErrorCode::GroupIdNotFound));
     let unknown = Vec::from_iter(groups.iter().filter(is_unknown));
     let of_streams = streams_groups::select(cluster, &unknown).map_err(Exception::wrapped)?;
     for group in groups {
@@ -455,7 +462,7 @@ fn reset_offsets(
         }
         let state = match described[&group].clone() {
             Ok(described) => described.state,
-            Err(exception) if exception.is("GroupIdNotFound") => "Dead".to_owned(),
+            Err(exception) if exception.is(ErrorCode::GroupIdNotFound) => "Dead".to_owned(),
             Err(exception) => return Err(exception.wrapped().into()),
         };
         if !matches!(state.as_str(), "Empty" | "Dead") {

@@ -4,8 +4,8 @@ use crate::cli::Outcome;
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::offsets::{PartitionName, shown};
-use kafka_client::failure::Exception;
-use kafka_client::json::{self, ADMIN_COMMAND_FAILED, ADMIN_OPERATION};
+use kafka_client::failure::{ErrorKind, Exception};
+use kafka_client::json;
 
 pub static TOOL: Tool = Tool {
     name: "delete-records",
@@ -39,7 +39,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         wanted.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| shown(&pair[0].0)).collect();
     if !twice.is_empty() {
         let why = format!("Offset json file contains duplicate topic partitions: {}", twice.join(","));
-        return Err(Exception::new(ADMIN_COMMAND_FAILED, why).into());
+        return Err(Exception::new(ErrorKind::CommandFailed, why).into());
     }
     writeln!(streams.out, "Executing records delete operation")?;
     let deleted = cluster.delete_records(&wanted)?;
@@ -58,13 +58,13 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     }
     if !failed.is_empty() {
         let why = format!("Failed to delete records for partitions [{}]", failed.join(", "));
-        return Err(Exception::new(ADMIN_COMMAND_FAILED, why).into());
+        return Err(Exception::new(ErrorKind::CommandFailed, why).into());
     }
     Ok(0)
 }
 
 fn offsets(file: &serde_json::Value) -> Result<Vec<(PartitionName, i64)>, Exception> {
-    let wrong = |why: String| Exception::new(ADMIN_OPERATION, why);
+    let wrong = |why: String| Exception::new(ErrorKind::OperationFailed, why);
     json::check_version(file)?;
     let partitions = file.get("partitions").ok_or_else(|| wrong("Missing partitions field".to_owned()))?;
     json::elements(partitions)?

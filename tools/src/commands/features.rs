@@ -7,7 +7,7 @@ use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::entry_result;
 use kafka_client::cluster::{Cluster, Route, checked, load};
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use kafka_client::health::broker_configs::{BrokerConfigs, MIN_ISR, min_isr_command};
 use metadata::features::{ELR_VERSION, FEATURES, Feature, KRAFT_VERSION, METADATA_VERSION, MetadataVersion};
 use protocol::client::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
@@ -282,10 +282,7 @@ fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>)
 
 fn pair(text: &str) -> Result<(String, i16), Exception> {
     let wrong = |why: &str| {
-        Exception::new(
-            "java.lang.RuntimeException",
-            format!("Can't parse feature=level string {text}: {why}"),
-        )
+        Exception::new(ErrorKind::Runtime, format!("Can't parse feature=level string {text}: {why}"))
     };
     let (name, level) = text.split_once('=').ok_or_else(|| wrong("equals sign not found."))?;
     let level = level.trim();
@@ -300,7 +297,7 @@ fn wanted(options: &Options, streams: &mut Streams<'_>) -> Result<BTreeMap<Strin
         None => Ok(()),
         Some(_) => {
             let why = format!("Feature {name} was specified more than once.");
-            Err(Exception::new("java.lang.RuntimeException", why))
+            Err(Exception::new(ErrorKind::Runtime, why))
         }
     };
     if options.command() == "disable" {

@@ -6,8 +6,9 @@ use crate::cli::{EarlyExit, given};
 use crate::commands::consumer_groups::print_error;
 use kafka_client::admin::groups::Listed;
 use kafka_client::cluster::{Cluster, Route};
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use kafka_client::hashed;
+use protocol::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -92,7 +93,7 @@ impl Kind {
                 None => Err(missing(&id)),
                 Some(group) if group.state == "Empty" => Ok(()),
                 Some(_) => Err(Exception::kafka(
-                    "GroupNotEmpty",
+                    ErrorCode::NonEmptyGroup,
                     format!("{} group '{id}' is not EMPTY.", self.name),
                 )),
             };
@@ -136,7 +137,7 @@ impl Kind {
     /// Prints the exception that ended an action. A wrong argument and other failures are passed on.
     pub fn report(&self, exit: EarlyExit, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
         let EarlyExit::Thrown(exception) = exit else { return Err(exit) };
-        if exception.class == "java.lang.IllegalArgumentException" {
+        if exception.kind == ErrorKind::IllegalArgument {
             return usage(exception.message());
         }
         let kind = self.name.to_ascii_lowercase();

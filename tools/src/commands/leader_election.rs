@@ -6,9 +6,10 @@ use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::offsets::{PartitionName, shown};
 use kafka_client::admin::replicas::{Results, elect};
 use kafka_client::cluster::{Cluster, load};
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception, OptionError};
 use kafka_client::hashed;
-use kafka_client::json::{self, ADMIN_COMMAND_FAILED, ADMIN_OPERATION};
+use kafka_client::json;
+use protocol::ErrorCode;
 use std::collections::BTreeSet;
 
 pub static TOOL: Tool = Tool {
@@ -45,7 +46,7 @@ pub static TOOL: Tool = Tool {
 };
 
 fn failed(why: impl Into<String>) -> Exception {
-    Exception::new(ADMIN_COMMAND_FAILED, why)
+    Exception::new(ErrorKind::CommandFailed, why)
 }
 
 fn check(options: &Options) -> Result<(), crate::cli::EarlyExit> {
@@ -74,13 +75,15 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let kind = kind.ok_or_else(|| {
         let why = format!("Cannot parse argument '{text}' of option election-type");
         let cause = format!("Value [{text}] is not one of [[PREFERRED,UNCLEAN]]");
-        Exception::new("joptsimple.OptionArgumentConversionException", why)
-            .because(Exception::new("joptsimple.ValueConversionException", cause))
+        Exception::new(ErrorKind::Option(OptionError::ArgumentConversion), why)
+            .because(Exception::new(ErrorKind::Option(OptionError::ValueConversion), cause))
     })?;
     let partitions = match (options.value("path-to-json-file"), options.value("topic")) {
         (Some(path), _) => {
             let read = json::load(path, &["partitions", "topic", "partition"], partitions);
-            Some(read.map_err(|error| if error.class == ADMIN_OPERATION { error } else { error.caused() })?)
+            Some(read.map_err(|error| {
+                if error.kind == ErrorKind::OperationFailed { error } else { error.caused() }
+            })?)
         }
         (None, Some(topic)) => {
             let index = options.number("partition")?.unwrap_or(-1);
@@ -101,12 +104,12 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let servers = options.value("bootstrap-server").unwrap_or_default();
     let mut cluster = Cluster::new(servers, false, config)?;
     let results = match elect(&mut cluster, kind as i8, partitions.as_deref()) {
-        Err(exception) if exception.is("Timeout") => {
+        Err(exception) if exception.is(ErrorCode::RequestTimedOut) => {
             let why = "Timeout waiting for election results";
             writeln!(streams.out, "{why}")?;
             return Err(Exception { cause: Some(Box::new(exception)), ..failed(why) }.into());
         }
-        Err(exception) if exception.is("ClusterAuthorization") => {
+        Err(exception) if exception.is(ErrorCode::ClusterAuthorizationFailed) => {
             let why = "Not authorized to perform leader election";
             writeln!(streams.out, "{why}")?;
             return Err(failed(why).into());
@@ -124,7 +127,7 @@ fn report(kind: &str, results: Results, streams: &mut Streams<'_>) -> Outcome {
     for (name, exception) in results {
         match exception {
             None => done.push(name),
-            Some(exception) if exception.is("ElectionNotNeeded") => needless.push(name),
+            Some(exception) if exception.is(ErrorCode::ElectionNotNeeded) => needless.push(name),
             Some(exception) => wrong.push((name, exception)),
         }
     }
@@ -159,7 +162,7 @@ fn report(kind: &str, results: Results, streams: &mut Streams<'_>) -> Outcome {
 }
 
 fn partitions(file: &serde_json::Value) -> Result<Vec<PartitionName>, Exception> {
-    let wrong = |why: String| Exception::new(ADMIN_OPERATION, why);
+    let wrong = |why: String| Exception::new(ErrorKind::OperationFailed, why);
     let rows = file.get("partitions");
     let rows =
         rows.ok_or_else(|| wrong("Replica election data is missing \"partitions\" field".to_owned()))?;

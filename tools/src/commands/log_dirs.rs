@@ -91,7 +91,7 @@ fn dir(found: &DescribeLogDirsResult<'_>, topics: &[String]) -> String {
         .collect();
     let error = match found.error_code {
         0 => "null".to_owned(),
-        code => quoted(&Exception::of_code(code, None).class),
+        code => quoted(&Exception::of_code(code, None).kind.java_class()),
     };
     let path = quoted(&found.log_dir);
     format!("{{\"partitions\":[{}],\"error\":{error},\"logDir\":{path}}}", replicas.join(","))

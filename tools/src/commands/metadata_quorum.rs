@@ -9,13 +9,13 @@ use kafka_client::admin::quorum::describe;
 use kafka_client::calendar;
 use kafka_client::client_config::{self, Client};
 use kafka_client::cluster::{Cluster, Route, load};
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use kafka_client::json::quoted;
 use metadata::config::Props;
-use protocol::Uuid;
 use protocol::client::add_raft_voter::{AddRaftVoterRequest, Listener};
 use protocol::client::describe_quorum::{DescribeQuorumResponse, ReplicaState};
 use protocol::client::remove_raft_voter::RemoveRaftVoterRequest;
+use protocol::{ErrorCode, Uuid};
 
 const DRY_RUN: Opt = Opt::flag(&["dry-run"], "Print the change without applying it.");
 
@@ -127,7 +127,7 @@ fn quorum(cluster: &mut Cluster) -> Result<DescribeQuorumResponse<'static>, Exce
 }
 
 fn absent() -> Exception {
-    Exception::new("java.util.NoSuchElementException", "No value present")
+    Exception::new(ErrorKind::NoSuchElement, "No value present")
 }
 
 fn replication(cluster: &mut Cluster, is_relative: bool, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
@@ -142,7 +142,7 @@ fn replication(cluster: &mut Cluster, is_relative: bool, streams: &mut Streams<'
             (_, false) => Ok(at.to_string()),
             (1.., true) if at <= now => Ok(format!("{} ms ago", now - at)),
             _ => Err(Exception::new(
-                "org.apache.kafka.common.KafkaException",
+                ErrorKind::Kafka,
                 format!(
                     "Error while computing relative time, possible drift in system clock.\nCurrent timestamp is {now}, {what} \
                      timestamp is {at}"
@@ -351,7 +351,8 @@ fn remove(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_>) -
             .and_then(|done| done)
             .map_err(|exception| match &exception {
                 _ if options.has("unregister")
-                    && (exception.is("UnsupportedVersion") || exception.is("VoterNotFound")) =>
+                    && (exception.is(ErrorCode::UnsupportedVersion)
+                        || exception.is(ErrorCode::VoterNotFound)) =>
                 {
                     let why = exception.message();
                     terse(format!("Failed to remove KRaft voter {id}: {why}. {RETRY} {id}`."))

@@ -15,8 +15,7 @@ use kafka_client::admin::reassignment_plan::{Assignment, Dirs, Replica, joined};
 use kafka_client::admin::replicas::reassign;
 use kafka_client::admin::topics::Reassignment;
 use kafka_client::cluster::{Cluster, Route, load};
-use kafka_client::failure::Exception;
-use kafka_client::json::ADMIN_COMMAND_FAILED;
+use kafka_client::failure::{ErrorKind, Exception};
 use protocol::client::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
@@ -233,7 +232,7 @@ fn execute(
     let known: Vec<i32> = cluster.nodes().map_err(Exception::executed)?.iter().map(|node| node.id).collect();
     let brokers: BTreeSet<i32> = proposed.values().flatten().copied().collect();
     if let Some(id) = brokers.iter().find(|id| !known.contains(id)) {
-        return Err(Exception::new(ADMIN_COMMAND_FAILED, format!("Unknown broker id {id}")).into());
+        return Err(Exception::new(ErrorKind::CommandFailed, format!("Unknown broker id {id}")).into());
     }
     let current = plan::current(cluster, &proposed)?;
     let current_dirs = dirs_of(cluster, &current)?;
@@ -404,7 +403,7 @@ fn alter_dirs(cluster: &mut Cluster, pending: &Dirs) -> Result<BTreeSet<Replica>
                 code => {
                     let cause = Exception::of_code(code, None).executed();
                     let why = format!("Failed to alter dir for {}", plan::replica(&replica));
-                    let outer = Exception::new(ADMIN_COMMAND_FAILED, why);
+                    let outer = Exception::new(ErrorKind::CommandFailed, why);
                     return Err(Exception { cause: Some(Box::new(cause)), ..outer });
                 }
             }

@@ -12,7 +12,8 @@ use kafka_client::admin::batches::only;
 use kafka_client::admin::offsets::PartitionName;
 use kafka_client::admin::share_groups::ShareOffsets;
 use kafka_client::cluster::Cluster;
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception, OptionError};
+use protocol::ErrorCode;
 use protocol::client::share_group_describe::{DescribedGroup, Member};
 use std::collections::BTreeSet;
 
@@ -222,8 +223,9 @@ fn state(group: &DescribedGroup<'_>, coordinator: String, is_verbose: bool) -> S
 }
 
 fn delete(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
-    let missing =
-        |id: &str| Exception::kafka("GroupIdNotFound", format!("Group '{id}' is not a share group."));
+    let missing = |id: &str| {
+        Exception::kafka(ErrorCode::GroupIdNotFound, format!("Group '{id}' is not a share group."))
+    };
     let mut results = KIND.check_deletable(options, cluster, missing)?;
     group_tools::delete(cluster, &mut results);
     KIND.print_deleted(&results, "", streams)
@@ -240,10 +242,16 @@ fn delete_offsets(
         topics.iter().map(|topic| ((*topic).to_owned(), Err(exception.clone()))).collect()
     });
     if let Some(exception) = results.values().find_map(|result| result.as_ref().err()) {
-        let is_any = |names: &[&str]| names.iter().any(|name| exception.is(name));
-        if is_any(&["InvalidGroupId", "GroupIdNotFound", "GroupAuthorization", "GroupNotEmpty"]) {
+        if exception.is_any(&[
+            ErrorCode::InvalidGroupId,
+            ErrorCode::GroupIdNotFound,
+            ErrorCode::GroupAuthorizationFailed,
+            ErrorCode::NonEmptyGroup,
+        ]) {
             print_error(streams, exception.message())?;
-        } else if !is_any(&["TopicAuthorization", "UnknownTopicOrPartition"]) {
+        } else if !exception
+            .is_any(&[ErrorCode::TopicAuthorizationFailed, ErrorCode::UnknownTopicOrPartition])
+        {
             print_error(streams, &format!("Encounter some unknown error: {exception}"))?;
         }
     }
@@ -258,7 +266,7 @@ fn only_group(options: &Options) -> Result<&str, Exception> {
         [group] => Ok(group),
         _ => {
             let why = "Found multiple arguments for option group, but you asked for only one";
-            Err(Exception::new("joptsimple.MultipleArgumentsForOptionException", why))
+            Err(Exception::new(ErrorKind::Option(OptionError::MultipleArguments), why))
         }
     }
 }
@@ -274,7 +282,7 @@ fn reset_offsets(
     match only(cluster.describe_share_groups(&[id])) {
         Ok(group) if matches!(&*group.group_state, "Empty" | "Dead") => {}
         Ok(_) => return Err(EarlyExit::Stopped(format!("Share group '{id}' is not empty.\n"))),
-        Err(exception) if exception.is("GroupIdNotFound") => {}
+        Err(exception) if exception.is(ErrorCode::GroupIdNotFound) => {}
         Err(exception) => return Err(EarlyExit::Stopped(format!("{}\n", exception.message()))),
     }
     let partitions = match () {

@@ -8,10 +8,11 @@ use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::groups::Member;
 use kafka_client::admin::offsets::{self, EARLIEST, LATEST, PartitionName};
 use kafka_client::cluster::{Cluster, load};
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use kafka_client::pattern::FullMatch;
 use kafka_client::{calendar, hashed};
 use metadata::config::java;
+use protocol::ErrorCode;
 use std::collections::BTreeMap;
 
 pub static TOOL: Tool = Tool {
@@ -156,7 +157,9 @@ fn empty(
     streams: &mut Streams<'_>,
 ) -> Result<(), EarlyExit> {
     let described = match cluster.describe_group(group) {
-        Err(exception) if exception.is("GroupIdNotFound") => return check_streams_group(cluster, group),
+        Err(exception) if exception.is(ErrorCode::GroupIdNotFound) => {
+            return check_streams_group(cluster, group);
+        }
         described => described.map_err(Exception::executed)?,
     };
     if described.members.is_empty() {
@@ -170,14 +173,14 @@ fn empty(
              the group.",
             members.join(", ")
         );
-        return Err(Exception::new("java.lang.IllegalStateException", why).into());
+        return Err(Exception::new(ErrorKind::IllegalState, why).into());
     }
     writeln!(streams.out, "Force deleting all active members in the group: {group}")?;
     match cluster.remove_members(group, &described.members) {
-        Err(exception) if exception.is("UnknownMemberId") && retries > 0 => {
+        Err(exception) if exception.is(ErrorCode::UnknownMemberId) && retries > 0 => {
             empty(cluster, group, is_forced, retries - 1, streams)
         }
-        Err(exception) if exception.is("GroupIdNotFound") => Ok(()),
+        Err(exception) if exception.is(ErrorCode::GroupIdNotFound) => Ok(()),
         removed => Ok(removed.map_err(Exception::executed)?),
     }
 }
@@ -185,7 +188,11 @@ fn empty(
 /// A group with `group.protocol=streams` is not found among the consumer groups.
 fn check_streams_group(cluster: &mut Cluster, group: &str) -> Result<(), EarlyExit> {
     let members = match crate::commands::streams_groups::describe_group(cluster, group, false) {
-        Err(exception) if exception.is("GroupIdNotFound") || exception.is("UnsupportedVersion") => Vec::new(),
+        Err(exception)
+            if exception.is(ErrorCode::GroupIdNotFound) || exception.is(ErrorCode::UnsupportedVersion) =>
+        {
+            Vec::new()
+        }
         described => described.map_err(Exception::executed)?.members,
     };
     if members.is_empty() {
@@ -194,7 +201,7 @@ fn check_streams_group(cluster: &mut Cluster, group: &str) -> Result<(), EarlyEx
     let why = format!(
         "Streams group '{group}' is still active. Stop all its instances before running the reset tool."
     );
-    Err(Exception::new("java.lang.IllegalStateException", why).into())
+    Err(Exception::new(ErrorKind::IllegalState, why).into())
 }
 
 /// Formats a member as Java's `MemberDescription` does.
@@ -425,7 +432,7 @@ fn delete_topics(
         }
         if !is_whole {
             let why = "Encountered an error deleting one or more topics";
-            return Err(Exception::new("java.lang.RuntimeException", why).into());
+            return Err(Exception::new(ErrorKind::Runtime, why).into());
         }
     }
     Ok(writeln!(streams.out, "Done.")?)

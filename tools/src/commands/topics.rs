@@ -11,13 +11,13 @@ use kafka_client::admin::topics::{
     Described, Partition, Reassignment, add_partitions, create_topic, from_metadata,
 };
 use kafka_client::cluster::Cluster;
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use kafka_client::pattern::{TopicPattern, is_internal};
 use metadata::config::keys;
 use metadata::config::value::Value;
-use protocol::Uuid;
 use protocol::client::create_partitions::{CreatePartitionsAssignment, CreatePartitionsTopic};
 use protocol::client::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};
+use protocol::{ErrorCode, Uuid};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub static TOOL: Tool = Tool {
@@ -234,7 +234,9 @@ fn create(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -
             .collect(),
     };
     match create_topic(cluster, topic)? {
-        Err(exception) if exception.is("TopicExists") && options.has("if-not-exists") => Ok(()),
+        Err(exception) if exception.is(ErrorCode::TopicAlreadyExists) && options.has("if-not-exists") => {
+            Ok(())
+        }
         Err(exception) => Err(exception.into()),
         Ok(_) => Ok(writeln!(streams.out, "Created topic {name}.")?),
     }
@@ -254,13 +256,12 @@ fn configs(given: &[String]) -> Result<Vec<(String, String)>, Exception> {
     for (name, value) in &out {
         let Some(key) = keys::TOPIC.get(name) else {
             return Err(Exception::kafka(
-                "InvalidConfiguration",
+                ErrorCode::InvalidConfig,
                 format!("Unknown topic config name: {name}"),
             ));
         };
-        let wrong = |error: metadata::config::error::ConfigError| {
-            Exception::new("org.apache.kafka.common.config.ConfigException", error.message)
-        };
+        let wrong =
+            |error: metadata::config::error::ConfigError| Exception::new(ErrorKind::Config, error.message);
         Value::parse(key, value).map_err(wrong)?;
     }
     Ok(out)
@@ -283,11 +284,11 @@ fn assignments(options: &Options) -> Result<Vec<Vec<i32>>, Exception> {
         if !twice.is_empty() {
             let why =
                 format!("Partition replica lists may not contain duplicate entries: {}", joined(&twice));
-            return Err(Exception::new("org.apache.kafka.tools.AdminCommandFailedException", why));
+            return Err(Exception::new(ErrorKind::CommandFailed, why));
         }
         if out.first().is_some_and(|first| first.len() != brokers.len()) {
             let why = format!("Partition {} has different replication factor: {brokers:?}", out.len());
-            return Err(Exception::new("org.apache.kafka.tools.AdminOperationException", why));
+            return Err(Exception::new(ErrorKind::OperationFailed, why));
         }
         out.push(brokers);
     }
@@ -380,7 +381,8 @@ fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>)
     let moves = if partitions.is_empty() { None } else { Some(cluster.reassignments(Some(&partitions))) };
     let moves = match moves {
         Some(Err(exception))
-            if !exception.is("UnsupportedVersion") && !exception.is("ClusterAuthorization") =>
+            if !exception.is(ErrorCode::UnsupportedVersion)
+                && !exception.is(ErrorCode::ClusterAuthorizationFailed) =>
         {
             return Err(exception.into());
         }

@@ -167,7 +167,9 @@ impl<'a> Context<'a> {
             false => quorum::load(cluster).map(drop),
         };
         let state = Arc::clone(&self.state);
-        let request = || Ok(!with_short_timeout(self.cluster(), probe).is_err_and(|it| it.is("Timeout")));
+        let request = || {
+            Ok(!with_short_timeout(self.cluster(), probe).is_err_and(|it| it.is(ErrorCode::RequestTimedOut)))
+        };
         let is_current = *state.has_controller.get(TIMEOUT, request)?;
         if !is_current {
             warnings.add(OUTDATED, &Failure::unavailable("No active controller responds."));

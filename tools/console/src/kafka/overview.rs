@@ -13,6 +13,7 @@ use kafka_client::health::brokers::{self, Broker, State};
 use kafka_client::health::partitions::{Degraded, sample};
 use kafka_client::health::problems::{self, Problem};
 use kafka_client::health::{quorum, software};
+use protocol::ErrorCode;
 use protocol::enums::AclOperation;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,7 +41,7 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         load_configs(&mut brokers, &connections, &mut warnings);
     }
     let problems = problems::find(&brokers, &quorum, &degraded);
-    let is_current = !quorum.as_ref().is_err_and(|exception| exception.is("Timeout"));
+    let is_current = !quorum.as_ref().is_err_and(|exception| exception.is(ErrorCode::RequestTimedOut));
     let counted = |partitions, is_known: bool| {
         let mut counted = sample(partitions);
         counted["count"] = is_known.then(|| counted["count"].take()).into();

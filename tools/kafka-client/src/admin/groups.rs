@@ -4,7 +4,7 @@ use super::batches::{ByName, NAMES_COUNT_MAX, OFFSETS_GROUPS_COUNT_MAX, only};
 use super::entry_result;
 use super::offsets::PartitionName;
 use crate::cluster::{Cluster, Route, checked};
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use client::{Connection, Error};
 use protocol::client::consumer_group_describe::{self, Assignment, ConsumerGroupDescribeRequest};
 use protocol::client::consumer_protocol_assignment::ConsumerProtocolAssignment;
@@ -133,7 +133,7 @@ impl Cluster {
         let mut out: Vec<Listed> = Vec::new();
         let nodes = self.nodes_for("findAllBrokers").map_err(|cause| {
             let why = "Failed to find brokers to send ListGroups";
-            Exception::new("org.apache.kafka.common.KafkaException", why).because(cause)
+            Exception::new(ErrorKind::Kafka, why).because(cause)
         })?;
         for node in nodes {
             let groups = self.call("listGroups", Route::Broker(node.id), |it| list_of_kinds(it, kinds))?;

@@ -125,7 +125,7 @@ impl Cluster {
             for (leader, part) in by_leader {
                 let rows = match send(self, leader, &part) {
                     // The leader was fenced meanwhile, so another may have been elected.
-                    Err(exception) if exception.is("BrokerNotAvailable") => {
+                    Err(exception) if exception.is(ErrorCode::BrokerNotAvailable) => {
                         part.iter().map(|(name, _)| (name.clone(), NOT_LEADER, -1)).collect()
                     }
                     rows => rows?,

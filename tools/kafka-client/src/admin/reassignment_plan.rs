@@ -1,8 +1,8 @@
 //! The JSON format of a reassignment plan: the brokers and log directories of each partition's replicas.
 
 use super::offsets::{PartitionName, shown};
-use crate::failure::Exception;
-use crate::json::{self, ADMIN_COMMAND_FAILED, quoted};
+use crate::failure::{ErrorKind, Exception};
+use crate::json::{self, quoted};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -37,7 +37,7 @@ pub fn decode(file: &Value) -> Result<Raw, Exception> {
         };
         if replicas.len() != paths.len() {
             return Err(Exception::new(
-                ADMIN_COMMAND_FAILED,
+                ErrorKind::CommandFailed,
                 format!(
                     "Size of replicas list {replicas:?} is different from size of log dirs list [{}] for partition {}",
                     paths.join(", "),

@@ -3,6 +3,7 @@
 use super::offsets::{EARLIEST, LATEST, PartitionName, shown};
 use crate::cluster::Cluster;
 use crate::failure::Exception;
+use protocol::ErrorCode;
 use std::collections::BTreeMap;
 
 /// New offsets, in the order in which they are printed.
@@ -87,12 +88,12 @@ pub fn check(cluster: &mut Cluster, partitions: &[PartitionName]) -> Result<(), 
     let absent = named(&|leader| leader.is_none());
     if !absent.is_empty() {
         let why = format!("The partitions \"{absent}\" do not exist");
-        return Err(Exception::kafka("UnknownTopicOrPartition", why));
+        return Err(Exception::kafka(ErrorCode::UnknownTopicOrPartition, why));
     }
     let leaderless = named(&|leader| leader == Some(-1));
     if !leaderless.is_empty() {
         let why = format!("The partitions \"{leaderless}\" have no leader");
-        return Err(Exception::kafka("LeaderNotAvailable", why));
+        return Err(Exception::kafka(ErrorCode::LeaderNotAvailable, why));
     }
     Ok(())
 }

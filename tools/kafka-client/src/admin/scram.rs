@@ -2,7 +2,7 @@
 
 use super::entry_result;
 use crate::cluster::{Cluster, Route};
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use protocol::client::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, ScramCredentialUpsertion,
 };
@@ -21,7 +21,7 @@ pub fn upsertion<'a>(
     password: &str,
     iterations: i32,
 ) -> Result<ScramCredentialUpsertion<'a>, Exception> {
-    let salt = salt().map_err(|error| Exception::new("java.io.IOException", error.to_string()))?;
+    let salt = salt().map_err(|error| Exception::new(ErrorKind::Io, error.to_string()))?;
     let salted_password = salted(mechanism, password.as_bytes(), &salt, iterations).into();
     Ok(ScramCredentialUpsertion {
         name: user.into(),

@@ -3,7 +3,7 @@
 use super::batches::ByName;
 use super::entry_result;
 use crate::cluster::{Cluster, Route, checked};
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use crate::hashed;
 use client::Error;
 use protocol::client::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
@@ -94,7 +94,7 @@ impl Cluster {
             let Some((topic, index)) = next else { break };
             if cursor.as_ref() == Some(&(topic.clone(), index)) {
                 let why = "The broker answered twice with the same cursor";
-                return Err(Exception::new("org.apache.kafka.common.KafkaException", why));
+                return Err(Exception::new(ErrorKind::Kafka, why));
             }
             sorted.retain(|name| **name >= topic);
             cursor = (index > 0).then_some((topic, index));

@@ -5,6 +5,7 @@ use super::entry_result;
 use super::offsets::PartitionName;
 use crate::cluster::{Cluster, Route};
 use crate::failure::Exception;
+use protocol::ErrorCode;
 use protocol::client::describe_producers::ProducerState;
 use protocol::client::describe_transactions::{DescribeTransactionsRequest, TransactionState};
 use protocol::client::list_transactions::ListTransactionsRequest;
@@ -79,11 +80,15 @@ fn descriptions(cluster: &mut Cluster, ids: &[impl AsRef<str>]) -> ByName<Descri
 fn described(state: &TransactionState<'_>) -> Result<Result<Described, Exception>, client::Error> {
     if let Err(exception) = entry_result(state.error_code, None)? {
         let id = &state.transactional_id;
-        let is_absent = exception.is("TransactionalIdNotFound");
+        let is_absent = exception.is(ErrorCode::TransactionalIdNotFound);
         let why = format!(
             "DescribeTransactions request for transactionalId `{id}` failed because the ID could not be found"
         );
-        return Ok(Err(if is_absent { Exception::kafka("TransactionalIdNotFound", why) } else { exception }));
+        return Ok(Err(if is_absent {
+            Exception::kafka(ErrorCode::TransactionalIdNotFound, why)
+        } else {
+            exception
+        }));
     }
     let topics = state.topics.iter();
     Ok(Ok(Described {
@@ -130,7 +135,7 @@ pub fn hanging(
     for (producer, id) in &ids {
         match &described[id] {
             Ok(found) => drop(known.insert(*producer, found.partitions.iter().collect())),
-            Err(exception) if exception.is("TransactionalIdNotFound") => {}
+            Err(exception) if exception.is(ErrorCode::TransactionalIdNotFound) => {}
             Err(exception) => {
                 return Err(failure_message(
                     &format!("Failed to describe {} transactions", ids.len()),

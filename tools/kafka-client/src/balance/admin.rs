@@ -7,7 +7,6 @@ use crate::admin::{entry_result, quorum, replicas};
 use crate::cluster::{Cluster, Route, Topic, checked};
 use crate::failure::Exception;
 use crate::retention;
-use protocol::ApiKey;
 use protocol::client::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
@@ -17,6 +16,7 @@ use protocol::client::describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDir
 use protocol::client::metadata::MetadataRequest;
 use protocol::client::unregister_broker::UnregisterBrokerRequest;
 use protocol::enums::{AclOperation, IsolationLevel};
+use protocol::{ApiKey, ErrorCode};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -90,9 +90,13 @@ pub trait Admin {
 /// Whether a later step may succeed where one failed with this error.
 #[must_use]
 pub fn is_transient(error: &Exception) -> bool {
-    ["Timeout", "Network", "NotController", "BrokerNotAvailable", "UnknownTopicOrPartition"]
-        .iter()
-        .any(|name| error.is(name))
+    error.is_any(&[
+        ErrorCode::RequestTimedOut,
+        ErrorCode::NetworkException,
+        ErrorCode::NotController,
+        ErrorCode::BrokerNotAvailable,
+        ErrorCode::UnknownTopicOrPartition,
+    ])
 }
 
 /// A broker that has died is not fenced at once, and must not hold a step up until the lease expires.
@@ -242,7 +246,7 @@ impl Admin for Cluster {
         let cause = |mut error: Exception| error.cause.take().map_or(error, |cause| *cause);
         match replicas::reassign(self, targets, false).map_err(cause) {
             // Version 0 cannot guard the replication factor.
-            Err(error) if error.is("UnsupportedVersion") => {
+            Err(error) if error.is(ErrorCode::UnsupportedVersion) => {
                 replicas::reassign(self, targets, true).map_err(cause)
             }
             result => result,

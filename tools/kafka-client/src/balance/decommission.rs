@@ -21,6 +21,7 @@ use crate::admin::configs::{Op, Resource};
 use crate::drain::GRACE_PERIOD;
 use crate::failure::Exception;
 use planner::{Move, Reason};
+use protocol::ErrorCode;
 use std::collections::BTreeSet;
 
 pub(super) const CORDON: &str = "cordoned.log.dirs";
@@ -149,7 +150,7 @@ impl Brokers {
             }
             Action::Readmit(id) => readmit(admin, id, record).map(|()| None),
             Action::Unregister(id) => match admin.unregister(id) {
-                Err(error) if !error.is("BrokerIdNotRegistered") => Err(error),
+                Err(error) if !error.is(ErrorCode::BrokerIdNotRegistered) => Err(error),
                 _ => Ok(Some(Event::Unregistered(id))),
             },
         }

@@ -16,6 +16,7 @@ use super::throttle;
 use crate::admin::offsets::PartitionName;
 use crate::failure::Exception;
 use planner::{Cluster, Goals, Move, Plan, Reason, Scope};
+use protocol::ErrorCode;
 use std::mem::take;
 
 const SUPERSEDED: &str = "another run has cancelled this one or taken it over";
@@ -264,7 +265,7 @@ impl Driver {
         }
         if let Some(problem) = self.run.denials.problem().filter(|_| !self.lease.is_held()) {
             self.run.denials_read_ms = None;
-            return Err(Exception::kafka("ClusterAuthorization", problem));
+            return Err(Exception::kafka(ErrorCode::ClusterAuthorizationFailed, problem));
         }
         self.run.active_ms = Some(now_ms);
         if !self.lease.is_held() {
@@ -311,7 +312,7 @@ impl Driver {
             });
         }
         if let Some(problem) = self.run.denials.problem() {
-            return Err(Exception::kafka("ClusterAuthorization", problem));
+            return Err(Exception::kafka(ErrorCode::ClusterAuthorizationFailed, problem));
         }
         for action in work.brokers.into_iter().filter(|action| matches!(action, Action::Mark(_))) {
             self.run.brokers.apply(admin, action, &snapshot.record, self.settings.owner.as_deref())?;

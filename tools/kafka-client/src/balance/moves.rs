@@ -12,6 +12,7 @@ use crate::admin::offsets::{PartitionName, shown};
 use crate::admin::reassignment_plan::Assignment;
 use crate::failure::Exception;
 use planner::Move;
+use protocol::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The partitions per request. A controller rejects more than 10,000 changes at once.
@@ -131,7 +132,7 @@ pub(super) fn cancel(
     }
     Ok(match error {
         None => Some(Event::Abandoned(planned.clone(), why.to_owned())),
-        Some(error) if error.is("NoReassignmentInProgress") => None,
+        Some(error) if error.is(ErrorCode::NoReassignmentInProgress) => None,
         Some(error) => Some(Event::Notice(format!(
             "The move of {} cannot be cancelled yet: {}",
             shown(&name),
@@ -155,7 +156,7 @@ pub(crate) fn reorder(admin: &mut dyn Admin, orders: &Assignment) -> Result<(), 
     for names in names.chunks(PARTITIONS_MAX) {
         let orders = names.iter().map(|name| (name.clone(), orders.get(name).cloned())).collect();
         let mut errors = admin.reassign(&orders).map_err(Exception::executed)?.into_values();
-        if let Some(error) = errors.find(|error| !error.is("UnknownTopicOrPartition")) {
+        if let Some(error) = errors.find(|error| !error.is(ErrorCode::UnknownTopicOrPartition)) {
             return Err(error);
         }
         admin.elect(names)?;
@@ -184,7 +185,7 @@ fn record_and_throttle(
 fn assign_dirs(admin: &mut dyn Admin, planned: &Move) -> Result<(), Exception> {
     planned.dirs.iter().try_for_each(|(id, path)| match admin.move_to_dir(*id, &name(planned), path) {
         // The broker remembers the log dir for a replica that it does not have yet.
-        Err(error) if error.is("ReplicaNotAvailable") && !planned.from.contains(id) => Ok(()),
+        Err(error) if error.is(ErrorCode::ReplicaNotAvailable) && !planned.from.contains(id) => Ok(()),
         result => result,
     })
 }

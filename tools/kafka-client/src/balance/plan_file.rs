@@ -5,7 +5,7 @@
 
 use super::moves::name;
 use super::saved::SavedPlan;
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use crate::files;
 use planner::{Move, Reason};
 use serde_json::{Value, json};
@@ -17,9 +17,7 @@ const VERSION: u64 = 1;
 impl SavedPlan {
     pub fn load(path: &str) -> Result<Self, Exception> {
         let text = match files::text(path) {
-            Err(error) if error.class.ends_with("NoSuchFileException") => {
-                Err("there is no such file".to_owned())
-            }
+            Err(error) if error.kind == ErrorKind::NoSuchFile => Err("there is no such file".to_owned()),
             text => Ok(text?),
         };
         text.and_then(|text| Self::parse(&text))

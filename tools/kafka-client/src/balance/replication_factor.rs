@@ -5,6 +5,7 @@
 use super::snapshot::Snapshot;
 use crate::admin::reassignment_plan::Assignment;
 use crate::failure::Exception;
+use protocol::ErrorCode;
 use std::collections::BTreeMap;
 
 /// The new replicas of the partitions that change, for `admin::replicas::reassign`. They are spread
@@ -15,15 +16,16 @@ pub fn with_replication_factor(
     topic: &str,
     factor: usize,
 ) -> Result<Assignment, Exception> {
-    let invalid = |why: &str| Exception::kafka("InvalidReplicationFactor", why);
-    let missing = || Exception::kafka("UnknownTopicOrPartition", format!("Topic {topic} does not exist."));
+    let invalid = |why: &str| Exception::kafka(ErrorCode::InvalidReplicationFactor, why);
+    let missing =
+        || Exception::kafka(ErrorCode::UnknownTopicOrPartition, format!("Topic {topic} does not exist."));
     let partitions = &snapshot.topic(topic).ok_or_else(missing)?.partitions;
     if factor == 0 {
         return Err(invalid("The replication factor must be at least 1."));
     }
     if snapshot.reassignments.keys().any(|(name, _)| name == topic) {
         return Err(Exception::kafka(
-            "ReassignmentInProgress",
+            ErrorCode::ReassignmentInProgress,
             format!("Topic {topic} is being reassigned."),
         ));
     }
@@ -41,7 +43,10 @@ pub fn with_replication_factor(
     let mut assignment = Assignment::new();
     for now in partitions.iter().filter(|now| now.replicas.len() != factor) {
         if now.leader < 0 {
-            return Err(Exception::kafka("LeaderNotAvailable", format!("{topic}-{} is offline.", now.index)));
+            return Err(Exception::kafka(
+                ErrorCode::LeaderNotAvailable,
+                format!("{topic}-{} is offline.", now.index),
+            ));
         }
         let name = (topic.to_owned(), now.index);
         let mut replicas = now.replicas.clone();

@@ -331,7 +331,11 @@ impl Disks {
 
 fn if_available<T: Default>(result: Result<T, Exception>) -> Result<T, Exception> {
     match result {
-        Err(error) if error.is("ClusterAuthorization") || error.is("UnsupportedVersion") => Ok(T::default()),
+        Err(error)
+            if error.is(ErrorCode::ClusterAuthorizationFailed) || error.is(ErrorCode::UnsupportedVersion) =>
+        {
+            Ok(T::default())
+        }
         result => result,
     }
 }

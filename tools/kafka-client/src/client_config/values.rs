@@ -5,6 +5,7 @@
 
 use super::Client;
 use crate::consumer::ConsumerConfig;
+use crate::failure::ErrorKind;
 use crate::producer::ProducerConfig;
 use crate::warning::warn;
 use metadata::config::Props;
@@ -46,8 +47,10 @@ fn cause(client: Client, key: &str, value: &str) -> Option<String> {
         (Client::ShareConsumer, _) => crate::share_consumer::ShareConsumerConfig::new(&props).err(),
         (Client::Admin | Client::Controller, _) => None,
     }?;
-    let (_, cause) = error.message().split_once(&format!(" for configuration {key}: "))?;
-    Some(cause.to_owned())
+    match error.kind {
+        ErrorKind::InvalidValue { key: rejected, why } if rejected == key => Some(why),
+        _ => None,
+    }
 }
 
 #[cfg(test)]

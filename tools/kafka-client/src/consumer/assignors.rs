@@ -1,6 +1,6 @@
 //! The client-side assignors of classic groups, and the encoding of subscriptions and assignments.
 
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use protocol::Reader;
 use protocol::client::consumer_protocol_assignment as assignment;
 use protocol::client::consumer_protocol_subscription as subscription;
@@ -187,7 +187,7 @@ pub fn read_assignment(bytes: &[u8]) -> Result<Vec<TopicPartition>, Exception> {
 
 fn unreadable(what: &str, why: &str) -> Exception {
     let text = format!("Error reading a member's {what}: {why}");
-    Exception::new("org.apache.kafka.common.protocol.types.SchemaException", text)
+    Exception::new(ErrorKind::Schema, text)
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@
 use super::assignors::{self, Assignor, TopicPartition};
 use super::group::{Change, CoordinatorClient, MemberInfo};
 use crate::cluster::Cluster;
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use protocol::ErrorCode;
 use protocol::client::heartbeat::HeartbeatRequest;
 use protocol::client::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
@@ -199,7 +199,7 @@ impl ClassicMember {
         let chosen = self.assignors.iter().find(|assignor| assignor.name() == joined.protocol);
         let chosen = chosen.ok_or_else(|| {
             let why = format!("Coordinator selected invalid assignment protocol: {}", joined.protocol);
-            Exception::new("java.lang.IllegalStateException", why)
+            Exception::new(ErrorKind::IllegalState, why)
         })?;
         let mut members = Vec::new();
         for (id, instance_id, metadata) in &joined.members {

@@ -46,15 +46,11 @@ pub enum Reset {
     None,
 }
 
-const CONFIG_EXCEPTION: &str = "org.apache.kafka.common.config.ConfigException";
-
 impl ConsumerConfig {
     pub fn new(props: &Props) -> Result<Self, Exception> {
         let text = |key: &str| props.get(key).map(|value| value.trim()).filter(|value| !value.is_empty());
         let owned = |key: &str| text(key).map(str::to_owned);
-        let invalid = |key: &str, value: &str, why: &str| {
-            Exception::new(CONFIG_EXCEPTION, format!("Invalid value {value} for configuration {key}: {why}"))
-        };
+        let invalid = Exception::invalid_value;
         let flag = |key: &str, default: bool| match text(key).map(str::to_ascii_lowercase).as_deref() {
             None => Ok(default),
             Some("true") => Ok(true),

@@ -5,7 +5,7 @@
 use super::records::Fetched;
 use super::session::FetchSession;
 use super::{ABSENT_INTERVAL, Assigned, Consumer, TopicPartition};
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use crate::leaders::{Leaders, MetadataLookup};
 use crate::node_connection::{CONNECT_POLL_INTERVAL, ConnectOptions, NodeConnection};
 use crate::sockets::{self, Buffer};
@@ -68,7 +68,7 @@ impl Consumer {
         match MetadataLookup::take_result(&mut self.metadata_lookup) {
             None => {}
             Some(Ok(response)) => self.on_metadata(response)?,
-            Some(Err(exception)) if exception.is("Timeout") => {
+            Some(Err(exception)) if exception.is(ErrorCode::RequestTimedOut) => {
                 self.leaders_due = Some(now + LEADERS_INTERVAL)
             }
             Some(Err(exception)) => return Err(exception),
@@ -164,7 +164,7 @@ impl Consumer {
             Ok(is_connected) => Ok(is_connected && link.in_flight.is_none()),
             Err(Error::NoVersion(key)) => {
                 let why = format!("The node does not support {}", key.name());
-                Err(Exception::kafka("UnsupportedVersion", why))
+                Err(Exception::kafka(ErrorCode::UnsupportedVersion, why))
             }
             Err(_) => {
                 self.forget_leader(leader);
@@ -379,7 +379,7 @@ impl Consumer {
                 let why = format!(
                     "Encountered corrupt message when fetching offset {at} for topic-partition {topic}-{partition}"
                 );
-                return Err(Exception::new("org.apache.kafka.common.KafkaException", why));
+                return Err(Exception::new(ErrorKind::Kafka, why));
             }
             (code, Payload::Offset(_)) if !code.retriable() => {
                 return Err(Exception::of_code(code.code(), None));

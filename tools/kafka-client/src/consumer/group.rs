@@ -164,7 +164,7 @@ impl CoordinatorClient {
         let Some(found) = self.lookup.take_if(|lookup| lookup.is_finished()) else { return Ok(false) };
         match found.join().unwrap_or_else(|panic| resume_unwind(panic)) {
             Ok(connection) => self.connection = Some(connection),
-            Err(exception) if exception.is("Timeout") => self.disconnect(),
+            Err(exception) if exception.is(ErrorCode::RequestTimedOut) => self.disconnect(),
             Err(exception) => return Err(self.with_group_id(exception)),
         }
         Ok(self.connection.is_some())
@@ -173,9 +173,9 @@ impl CoordinatorClient {
     /// Adds the group id to an authorization error, as Kafka's client does.
     #[must_use]
     pub fn with_group_id(&self, exception: Exception) -> Exception {
-        if exception.is("GroupAuthorization") {
+        if exception.is(ErrorCode::GroupAuthorizationFailed) {
             return Exception::kafka(
-                "GroupAuthorization",
+                ErrorCode::GroupAuthorizationFailed,
                 format!("Not authorized to access group: {}", self.group),
             );
         }
@@ -202,7 +202,7 @@ impl CoordinatorClient {
             Ok(_) => self.response_deadline = Some(Instant::now() + at_most + self.request_timeout),
             Err(Error::NoVersion(key)) => {
                 let why = format!("The node does not support {}", key.name());
-                return Err(Exception::kafka("UnsupportedVersion", why));
+                return Err(Exception::kafka(ErrorCode::UnsupportedVersion, why));
             }
             Err(_) => self.disconnect(),
         }
@@ -270,6 +270,6 @@ fn find(cluster: &mut Cluster, group: &str) -> Result<Connection, Exception> {
     let mut connection = cluster.connect(Route::Group(group))?;
     let ready = connection.versions().map(|_| ()).and_then(|()| connection.set_nonblocking());
     // An immediate disconnect is retried like a timeout.
-    ready.map_err(|error| Exception::kafka("Timeout", error.to_string()))?;
+    ready.map_err(|error| Exception::kafka(ErrorCode::RequestTimedOut, error.to_string()))?;
     Ok(connection)
 }

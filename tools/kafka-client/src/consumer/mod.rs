@@ -129,7 +129,7 @@ impl Consumer {
             (_, None) => {
                 let why = "To use the group management or offset commit APIs, you must provide a valid group.id in the consumer \
                            configuration.";
-                return Err(Exception::kafka("InvalidGroupId", why));
+                return Err(Exception::kafka(ErrorCode::InvalidGroupId, why));
             }
             (_, Some(group)) if config.is_consumer_protocol => {
                 let mut member = ConsumerMember::new(group.clone(), random_member_id());
@@ -215,8 +215,8 @@ impl Consumer {
             let done = self.turn(until);
             match done {
                 // Unreachable brokers may recover before the deadline.
-                Err(exception) if exception.is("Timeout") && Instant::now() < until => {}
-                Err(exception) if exception.is("Timeout") => return Ok(None),
+                Err(exception) if exception.is(ErrorCode::RequestTimedOut) && Instant::now() < until => {}
+                Err(exception) if exception.is(ErrorCode::RequestTimedOut) => return Ok(None),
                 Ok(None) if Instant::now() < until => {}
                 done => return done,
             }
@@ -236,7 +236,7 @@ impl Consumer {
         }
         match self.find_committed() {
             // Partitions that already have a position keep fetching.
-            Err(exception) if exception.is("Timeout") => {}
+            Err(exception) if exception.is(ErrorCode::RequestTimedOut) => {}
             done => done?,
         }
         self.send_to_leaders()?;
@@ -371,7 +371,10 @@ impl Consumer {
         })?;
         let invalid = rows.iter().find(|row| row.1 == ErrorCode::InvalidTopicException.code());
         if let Some((name, ..)) = invalid {
-            return Err(Exception::kafka("InvalidTopic", format!("Invalid topics: [{name}]")));
+            return Err(Exception::kafka(
+                ErrorCode::InvalidTopicException,
+                format!("Invalid topics: [{name}]"),
+            ));
         }
         let unauthorized: Vec<&str> = rows
             .iter()

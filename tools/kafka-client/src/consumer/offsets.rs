@@ -4,7 +4,7 @@ use super::group::MemberInfo;
 use super::{Consumer, Reset, TopicPartition};
 use crate::calendar;
 use crate::cluster::{Route, checked};
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use client::Error;
 use protocol::client::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
@@ -62,8 +62,7 @@ impl Consumer {
                 let names: Vec<String> = lost.map(|part| format!("{}-{}", part.at.0, part.at.1)).collect();
                 let why =
                     format!("Undefined offset with no reset policy for partitions: [{}]", names.join(", "));
-                let class = "org.apache.kafka.clients.consumer.NoOffsetForPartitionException";
-                return Err(Exception::new(class, why));
+                return Err(Exception::new(ErrorKind::NoOffsetForPartition, why));
             }
         })
     }

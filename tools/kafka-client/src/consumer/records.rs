@@ -5,7 +5,7 @@
 //! - one batch is decompressed at a time, and a record is copied only if it is compressed or in a legacy
 //!   format.
 
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use client::{Aborted, FetchedRecord, decode_records};
 use protocol::compress::{Codec, Scratch, decompress};
 use protocol::records::{BatchError, Headers, LegacyError, MixedBatch, Record, TimestampType};
@@ -242,8 +242,5 @@ impl Fetched {
 }
 
 fn fetch_error(why: String) -> Exception {
-    Exception::new(
-        "org.apache.kafka.common.KafkaException",
-        format!("Received exception when fetching: {why}"),
-    )
+    Exception::new(ErrorKind::Kafka, format!("Received exception when fetching: {why}"))
 }

@@ -29,6 +29,7 @@ use crate::balance::{self, Admin, hidden_topics};
 use crate::cluster::{Cluster, Partition, Route};
 use crate::failure::Exception;
 use metadata::config::failover::GRACE_PERIOD_MS_MAX;
+use protocol::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::Path;
@@ -276,7 +277,7 @@ fn reassignments(cluster: &mut Cluster) -> Result<BTreeMap<PartitionName, Reassi
     let list = |cluster: &mut Cluster| cluster.with_timeout(half, |it| it.reassignments_at(Route::Any, None));
     match cluster.with_attempt_timeout(CONTROLLER_TIMEOUT, list) {
         // The controller itself may be slow.
-        Err(error) if error.is("Timeout") => list(cluster),
+        Err(error) if error.is(ErrorCode::RequestTimedOut) => list(cluster),
         result => result,
     }
 }

@@ -7,6 +7,7 @@ use super::quorum::{Quorum, observer_in_place_of, voters_behind};
 use crate::balance::RATES;
 use crate::cluster::Partition;
 use crate::failure::Exception;
+use protocol::ErrorCode;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -175,7 +176,7 @@ fn of_log_dir(id: i32, dir: &LogDir) -> Option<Problem> {
 fn of_quorum(quorum: &Result<Quorum, Exception>) -> Vec<Problem> {
     let quorum = match quorum {
         Ok(quorum) => quorum,
-        Err(exception) if exception.is("Timeout") => {
+        Err(exception) if exception.is(ErrorCode::RequestTimedOut) => {
             return vec![Problem {
                 severity: Severity::Critical,
                 kind: "quorum_no_leader",

@@ -16,6 +16,7 @@ use crate::admin::topics::Reassignment;
 use crate::cluster::{Cluster, Route};
 use crate::failure::Exception;
 use crate::strays::{self, Listing, Stray};
+use protocol::ErrorCode;
 use protocol::client::describe_log_dirs::DescribeLogDirsResponse;
 use protocol::enums::AclOperation;
 use serde_json::{Value, json};
@@ -62,7 +63,7 @@ impl Status {
     pub fn load(cluster: &mut Cluster) -> Result<Self, Exception> {
         // This may wait for seconds, so the rest is read afterwards.
         let balancing = match Balancing::load(cluster) {
-            Err(exception) if exception.is("Timeout") => return Err(exception),
+            Err(exception) if exception.is(ErrorCode::RequestTimedOut) => return Err(exception),
             result => result,
         };
         let registry = Registry::load(cluster)?;
@@ -96,12 +97,12 @@ impl Status {
             }
         }
         if let Err(exception) = &quorum
-            && !exception.is("Timeout")
+            && !exception.is(ErrorCode::RequestTimedOut)
         {
             status.add_unknown("The quorum", exception);
         }
         match balancing {
-            Err(exception) if exception.is("ClusterAuthorization") => {}
+            Err(exception) if exception.is(ErrorCode::ClusterAuthorizationFailed) => {}
             Err(exception) => status.add_unknown("Balancing", &exception),
             Ok(balancing) => status.balancing = Some(balancing),
         }
@@ -162,7 +163,7 @@ impl Status {
         let broker = self.brokers.entry(id).or_default();
         let (dirs, listed) = match described {
             Ok((response, listed)) => (response.results, listed),
-            Err(exception) if exception.is("Timeout") => {
+            Err(exception) if exception.is(ErrorCode::RequestTimedOut) => {
                 broker.state = State::Unreachable("It does not respond.".to_owned());
                 return;
             }
@@ -243,7 +244,6 @@ fn query_brokers(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::ErrorCode;
     use protocol::client::describe_log_dirs::DescribeLogDirsResult;
 
     #[test]

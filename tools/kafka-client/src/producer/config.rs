@@ -2,7 +2,7 @@
 //!
 //! `client_config.rs` lists the keys that are read here, and deals with all others.
 
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use metadata::config::Props;
 use protocol::compress::{Codec, Compression};
 use std::str::FromStr;
@@ -53,7 +53,7 @@ impl ProducerConfig {
             "1" => 1,
             other => {
                 let why = "String must be one of: all, -1, 0, 1";
-                return Err(invalid("acks", other, why));
+                return Err(Exception::invalid_value("acks", other, why));
             }
         };
         let retries = number(props, "retries", i32::MAX, 0..=i32::MAX)?;
@@ -80,11 +80,11 @@ impl ProducerConfig {
         let is_idempotent = wants_idempotence.unwrap_or(clash.is_none());
         match clash {
             Some(why) if wants_idempotence == Some(true) || transactional_id.is_some() => {
-                return Err(Exception::new(CONFIG_EXCEPTION, why));
+                return Err(Exception::new(ErrorKind::Config, why));
             }
             None if !is_idempotent && transactional_id.is_some() => {
                 let why = "Cannot set a transactional.id without also enabling idempotence.";
-                return Err(Exception::new(CONFIG_EXCEPTION, why));
+                return Err(Exception::new(ErrorKind::Config, why));
             }
             _ => {}
         }
@@ -93,7 +93,7 @@ impl ProducerConfig {
         let delivery = ms(props, "delivery.timeout.ms", 120_000)?;
         if delivery < linger + request && text(props, "delivery.timeout.ms").is_some() {
             let why = "delivery.timeout.ms should be equal to or larger than linger.ms + request.timeout.ms";
-            return Err(Exception::new(CONFIG_EXCEPTION, why));
+            return Err(Exception::new(ErrorKind::Config, why));
         }
         Ok(Self {
             client_id: text(props, "client.id").unwrap_or("producer-1").to_owned(),
@@ -119,12 +119,6 @@ impl ProducerConfig {
     }
 }
 
-const CONFIG_EXCEPTION: &str = "org.apache.kafka.common.config.ConfigException";
-
-fn invalid(key: &str, value: &str, why: &str) -> Exception {
-    Exception::new(CONFIG_EXCEPTION, format!("Invalid value {value} for configuration {key}: {why}"))
-}
-
 fn text<'p>(props: &'p Props, key: &str) -> Option<&'p str> {
     props.get(key).map(|value| value.trim())
 }
@@ -134,7 +128,7 @@ pub fn flag(key: &str, value: &str) -> Result<bool, Exception> {
     match value.to_ascii_lowercase().as_str() {
         "true" => Ok(true),
         "false" => Ok(false),
-        _ => Err(invalid(key, value, "Expected value to be either true or false")),
+        _ => Err(Exception::invalid_value(key, value, "Expected value to be either true or false")),
     }
 }
 
@@ -150,12 +144,22 @@ where
 {
     let Some(value) = text(props, key) else { return Ok(default) };
     let kind = if size_of::<T>() == 8 { "LONG" } else { "INT" };
-    let number = value.parse().map_err(|_| invalid(key, value, &format!("Not a number of type {kind}")))?;
+    let number = value
+        .parse()
+        .map_err(|_| Exception::invalid_value(key, value, &format!("Not a number of type {kind}")))?;
     if number < *bounds.start() {
-        return Err(invalid(key, value, &format!("Value must be at least {}", bounds.start())));
+        return Err(Exception::invalid_value(
+            key,
+            value,
+            &format!("Value must be at least {}", bounds.start()),
+        ));
     }
     if number > *bounds.end() {
-        return Err(invalid(key, value, &format!("Value must be no more than {}", bounds.end())));
+        return Err(Exception::invalid_value(
+            key,
+            value,
+            &format!("Value must be no more than {}", bounds.end()),
+        ));
     }
     Ok(number)
 }
@@ -178,7 +182,7 @@ fn partitioner(props: &Props) -> Result<Partitioner, Exception> {
         Some(class) => {
             let why =
                 format!("Class {class} could not be found. Only Kafka's RoundRobinPartitioner is built in.");
-            Err(invalid("partitioner.class", class, &why))
+            Err(Exception::invalid_value("partitioner.class", class, &why))
         }
     }
 }
@@ -193,7 +197,7 @@ fn compression(props: &Props) -> Result<Compression, Exception> {
         "zstd" => Codec::Zstd,
         other => {
             let why = "String must be one of: none, gzip, snappy, lz4, zstd";
-            return Err(invalid("compression.type", other, why));
+            return Err(Exception::invalid_value("compression.type", other, why));
         }
     };
     let Some(levels) = codec.levels() else { return Ok(Compression::new(codec)) };
@@ -205,7 +209,7 @@ fn compression(props: &Props) -> Result<Compression, Exception> {
         } else {
             format!("Value must be no more than {}", levels.end())
         };
-        return Err(invalid(&key, &level.to_string(), &bound));
+        return Err(Exception::invalid_value(&key, &level.to_string(), &bound));
     }
     Ok(Compression::with_level(codec, level))
 }

@@ -4,7 +4,7 @@ use super::Producer;
 use super::links::InFlightBatch;
 use super::partition::Identity;
 use crate::cluster::{Route, checked};
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use client::Error;
 use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic};
 use protocol::client::end_txn::EndTxnRequest;
@@ -39,7 +39,7 @@ impl<M> Producer<M> {
     pub fn init_transactions(&mut self) -> Result<(), Exception> {
         let id = self.config.transactional_id.clone().ok_or_else(|| {
             let why = "Transactional method invoked on a non-transactional producer.";
-            Exception::new("java.lang.IllegalStateException", why)
+            Exception::new(ErrorKind::IllegalState, why)
         })?;
         let identity = self.new_identity(Some(&id))?;
         self.use_identity(identity);
@@ -64,7 +64,7 @@ impl<M> Producer<M> {
     /// Aborts on a best-effort basis. If EndTxn fails, the coordinator aborts when the transaction times out.
     pub fn abort(&mut self) {
         let text = "Failing batch since transaction was aborted";
-        self.fail_all_queued(&Exception::kafka("TransactionAborted", text));
+        self.fail_all_queued(&Exception::new(ErrorKind::TransactionAborted, text));
         self.flush();
         let _ = self.end(false);
     }
@@ -103,7 +103,7 @@ impl<M> Producer<M> {
             None => Ok(()),
             Some(failure) => {
                 let text = "Cannot execute transactional method because we are in an error state";
-                Err(Exception::new("org.apache.kafka.common.KafkaException", text).because(failure))
+                Err(Exception::new(ErrorKind::Kafka, text).because(failure))
             }
         }
     }
@@ -120,7 +120,7 @@ impl<M> Producer<M> {
                 true
             }
             // The records stay queued until `delivery.timeout.ms`.
-            Err(exception) if exception.is("Timeout") => false,
+            Err(exception) if exception.is(ErrorCode::RequestTimedOut) => false,
             Err(exception) => {
                 self.fail_all_queued(&exception);
                 false
@@ -217,7 +217,7 @@ impl<M> Producer<M> {
                 self.transaction.as_mut().expect("the producer is transactional").added.extend(new);
                 true
             }
-            Err(exception) if exception.is("Timeout") => false,
+            Err(exception) if exception.is(ErrorCode::RequestTimedOut) => false,
             Err(exception) => {
                 self.fail_all_queued(&exception);
                 false

@@ -384,7 +384,7 @@ impl<M> Producer<M> {
                 Exception::unauthorized(&[&self.topics[sent.topic].name])
             }
             Some(ErrorCode::ClusterAuthorizationFailed) => Exception::kafka(
-                "ClusterAuthorization",
+                ErrorCode::ClusterAuthorizationFailed,
                 "The producer is not authorized to do idempotent sends",
             ),
             _ => exception_of(error),
@@ -431,7 +431,7 @@ impl<M> Producer<M> {
             topic.partitions[sent.partition].index,
             sent.batch.begun.elapsed().as_millis()
         );
-        Exception::kafka("Timeout", why)
+        Exception::kafka(ErrorCode::RequestTimedOut, why)
     }
 
     fn complete(&mut self, sent: InFlightBatch<M>, base_offset: i64, failure: Option<Exception>) {

@@ -76,7 +76,10 @@ impl<M> Producer<M> {
             if code == ErrorCode::InvalidTopicException {
                 let text = format!("Metadata response reported invalid topics [{name}]");
                 self.log("ERROR", &text, "Metadata");
-                return Err(Exception::kafka("InvalidTopic", format!("Invalid topics: [{name}]")));
+                return Err(Exception::kafka(
+                    ErrorCode::InvalidTopicException,
+                    format!("Invalid topics: [{name}]"),
+                ));
             }
             if code == ErrorCode::TopicAuthorizationFailed {
                 self.log("ERROR", &format!("Topic authorization failed for topics [{name}]"), "Metadata");
@@ -94,7 +97,7 @@ impl<M> Producer<M> {
             if signals::is_stopped() || Instant::now() + self.config.retry_backoff > deadline {
                 let ms = self.config.block_time_max.as_millis();
                 let why = format!("Topic {name} not present in metadata after {ms} ms.");
-                return Err(Exception::kafka("Timeout", why));
+                return Err(Exception::kafka(ErrorCode::RequestTimedOut, why));
             }
             std::thread::sleep(self.config.retry_backoff);
         }

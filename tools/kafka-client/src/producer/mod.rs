@@ -23,7 +23,7 @@ pub use partitioner::of_key as partition_of_key;
 
 use crate::calendar;
 use crate::cluster::Cluster;
-use crate::failure::Exception;
+use crate::failure::{ErrorKind, Exception};
 use ::metadata::config::Props;
 use config::Partitioner;
 use identity::Transaction;
@@ -31,7 +31,7 @@ use links::Link;
 use metadata::{Metadata, Topic};
 use partition::{Identity, OpenBatch, Partition};
 use protocol::records::Header;
-use protocol::{Rng, Timestamp};
+use protocol::{ErrorCode, Rng, Timestamp};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
@@ -112,7 +112,7 @@ impl<M> Producer<M> {
         let servers = props.get("bootstrap.servers").cloned().unwrap_or_default();
         if servers.trim().is_empty() {
             let why = "No resolvable bootstrap urls given in bootstrap.servers";
-            return Err(Exception::new("org.apache.kafka.common.config.ConfigException", why));
+            return Err(Exception::new(ErrorKind::Config, why));
         }
         let mut cluster = Cluster::new(&servers, false, props).map_err(|why| why.constructing("producer"))?;
         cluster.set_timeout(config.block_time_max);
@@ -186,7 +186,7 @@ impl<M> Producer<M> {
                 "The message is {whole} bytes when serialized which is larger than {limit}, which is the value of the \
                  {key} configuration."
             );
-            return Err(Exception::kafka("RecordTooLarge", why));
+            return Err(Exception::kafka(ErrorCode::MessageTooLarge, why));
         }
         let topic = self.topic(record.topic)?;
         let index = self.choose_partition(topic, record, size)?;
@@ -337,10 +337,7 @@ impl<M> Producer<M> {
                     "Failed to allocate {size} bytes within the configured max blocking time {} ms.",
                     self.config.block_time_max.as_millis()
                 );
-                return Err(Exception::new(
-                    "org.apache.kafka.clients.producer.BufferExhaustedException",
-                    why,
-                ));
+                return Err(Exception::new(ErrorKind::BufferExhausted, why));
             }
             self.turn(Duration::from_millis(100));
         }
@@ -363,7 +360,7 @@ impl<M> Producer<M> {
                     "Partition {wanted} of topic {name} with partition count {count} is not present in metadata after \
                      {ms} ms."
                 );
-                Exception::kafka("Timeout", why)
+                Exception::kafka(ErrorCode::RequestTimedOut, why)
             });
         }
         match (self.config.partitioner, record.key) {

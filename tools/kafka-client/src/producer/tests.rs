@@ -232,7 +232,7 @@ fn operation_not_attempted_does_not_hide_the_error_of_another_partition() {
     (0..2).for_each(|partition| producer.send(&record(b"v", Some(partition)), 1).unwrap());
     producer.flush();
     let failure = producer.delivered().unwrap().failure.unwrap();
-    assert!(failure.is("TopicAuthorization"), "{failure:?}");
+    assert!(failure.is(ErrorCode::TopicAuthorizationFailed), "{failure:?}");
 }
 
 #[test]

@@ -76,10 +76,8 @@ impl ShareConsumerConfig {
         let mode = props.get("share.acquire.mode").map_or("batch_optimized", |mode| mode.trim());
         let is_record_limit = mode.eq_ignore_ascii_case("record_limit");
         if !is_record_limit && !mode.eq_ignore_ascii_case("batch_optimized") {
-            let why = format!(
-                "Invalid value {mode} for configuration share.acquire.mode: it must be batch_optimized or record_limit"
-            );
-            return Err(Exception::new("org.apache.kafka.common.config.ConfigException", why));
+            let why = "it must be batch_optimized or record_limit";
+            return Err(Exception::invalid_value("share.acquire.mode", mode, why));
         }
         let records_count_max = number(props, "max.poll.records", 500, 1..=i32::MAX)?;
         Ok(Self { common: ConsumerConfig::new(props)?, records_count_max, is_record_limit })
@@ -93,7 +91,7 @@ impl ShareConsumer {
         let config = ShareConsumerConfig::new(&props)?;
         let Some(group) = config.common.group.clone() else {
             let why = "You must provide a valid group.id in the consumer configuration.";
-            return Err(Exception::kafka("InvalidGroupId", why));
+            return Err(Exception::kafka(ErrorCode::InvalidGroupId, why));
         };
         props.insert("client.id".to_owned(), config.common.client_id.clone());
         let servers = props.get("bootstrap.servers").cloned().unwrap_or_default();
@@ -190,7 +188,7 @@ impl ShareConsumer {
         match MetadataLookup::take_result(&mut self.leaders_request) {
             None => {}
             Some(Ok(response)) => self.on_metadata(response)?,
-            Some(Err(exception)) if exception.is("Timeout") => self.retry_leaders(),
+            Some(Err(exception)) if exception.is(ErrorCode::RequestTimedOut) => self.retry_leaders(),
             Some(Err(exception)) => return Err(exception),
         }
         if self.leaders_request.is_none() && self.leaders_due.take_if(|due| *due <= Instant::now()).is_some()
@@ -218,7 +216,10 @@ impl ShareConsumer {
                 return Err(Exception::unauthorized(&[&self.topic]));
             }
             Some(Err(ErrorCode::InvalidTopicException)) => {
-                return Err(Exception::kafka("InvalidTopic", format!("Invalid topics: [{}]", self.topic)));
+                return Err(Exception::kafka(
+                    ErrorCode::InvalidTopicException,
+                    format!("Invalid topics: [{}]", self.topic),
+                ));
             }
             _ => Vec::new(),
         };

@@ -7,7 +7,7 @@
 use super::{Argument, COMMON, Opt, Options, dashed, pieces};
 use crate::cli::{EarlyExit, help};
 use crate::{KAFKA_VERSION, Tool};
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception, OptionError};
 
 pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, EarlyExit> {
     let mut options = Options::new(tool, args);
@@ -35,7 +35,10 @@ pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Ear
             // joptsimple reads a single dash as a cluster of short options, and reports the first letter.
             let is_row = !arg.starts_with("--");
             let name = if is_row { &body[..body.chars().next().map_or(0, char::len_utf8)] } else { name };
-            return Err(thrown("UnrecognizedOption", format!("{name} is not a recognized option{hint}")));
+            return Err(thrown(
+                OptionError::Unrecognized,
+                format!("{name} is not a recognized option{hint}"),
+            ));
         };
         help |= std::ptr::eq(opt, &raw const COMMON[0]);
         version |= std::ptr::eq(opt, &raw const COMMON[1]);
@@ -44,7 +47,7 @@ pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Ear
             Argument::Required(..) | Argument::Several(_) => {
                 let value = attached.or_else(|| rest.next().cloned());
                 let missing = || format!("Option {} requires an argument", shown(opt));
-                Some(value.ok_or_else(|| thrown("OptionMissingRequiredArgument", missing()))?)
+                Some(value.ok_or_else(|| thrown(OptionError::MissingArgument, missing()))?)
             }
             Argument::Optional(kind, _) => {
                 let fits = |next: &String| !looks_like_an_option(next) || is_number(kind, next);
@@ -72,7 +75,7 @@ pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Ear
     if let Some((opt, _)) = twice {
         let message =
             format!("Found multiple arguments for option {}, but you asked for only one", shown(opt));
-        return Err(thrown("MultipleArgumentsForOption", message));
+        return Err(thrown(OptionError::MultipleArguments, message));
     }
     Ok(options)
 }
@@ -83,7 +86,7 @@ fn check(tool: &'static Tool, options: &Options) -> Result<(), EarlyExit> {
     let missing: Vec<String> = missing.map(shown).collect();
     if !missing.is_empty() {
         let message = format!("Missing required option(s) [{}]", missing.join(", "));
-        return Err(thrown("MissingRequiredOptions", message));
+        return Err(thrown(OptionError::MissingOptions, message));
     }
     let is_lone =
         |opt: &&Opt| !opt.only_with.is_empty() && !opt.only_with.iter().any(|name| options.has(name));
@@ -91,7 +94,7 @@ fn check(tool: &'static Tool, options: &Options) -> Result<(), EarlyExit> {
     if !lone.is_empty() {
         let lone = lone.join(", ");
         let message = format!("Option(s) [{lone}] are unavailable given other options on the command line");
-        return Err(thrown("UnavailableOption", message));
+        return Err(thrown(OptionError::Unavailable, message));
     }
     Ok(())
 }
@@ -104,8 +107,8 @@ fn find(tool: &'static Tool, name: &str) -> Option<&'static Opt> {
     tool.options.iter().chain(&COMMON).find(|opt| opt.names.contains(&name))
 }
 
-fn thrown(name: &str, message: String) -> EarlyExit {
-    Exception::new(format!("joptsimple.{name}Exception"), message).into()
+fn thrown(error: OptionError, message: String) -> EarlyExit {
+    Exception::new(ErrorKind::Option(error), message).into()
 }
 
 fn looks_like_an_option(text: &str) -> bool {

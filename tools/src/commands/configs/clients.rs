@@ -9,6 +9,7 @@ use kafka_client::cluster::{Cluster, Route, checked};
 use kafka_client::failure::Exception;
 use kafka_client::hashed;
 use metadata::config::{java, keys};
+use protocol::ErrorCode;
 use protocol::client::alter_client_quotas::{EntityData, OpData, RequestEntryData};
 use protocol::client::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, ScramCredentialDeletion,
@@ -93,8 +94,7 @@ pub(super) fn describe(
             let line = |user: &protocol::client::describe_user_scram_credentials::DescribeUserScramCredentialsResult<'_>| {
                 if user.error_code != 0 {
                     let why = Exception::of_code(user.error_code, user.error_message.as_deref());
-                    let class = why.class.rsplit('.').next().unwrap_or_default();
-                    let why = format!("{class}: {}", why.message());
+                    let why = format!("{}: {}", why.kind.java_name(), why.message());
                     return format!(
                         "Error retrieving SCRAM credential configs for user-principal '{}': {why}",
                         user.user
@@ -187,7 +187,7 @@ fn alter_quotas(
     let unknown: Vec<&str> = deleted.iter().filter(|key| !is_known(key)).map(String::as_str).collect();
     if !unknown.is_empty() {
         let why = format!("Invalid config(s): {}", unknown.join(","));
-        return Err(Exception::kafka("InvalidConfiguration", why));
+        return Err(Exception::kafka(ErrorCode::InvalidConfig, why));
     }
     let mut ops = Vec::new();
     for (key, value) in added {
@@ -218,7 +218,7 @@ fn alter_credentials(
         let (iterations, password) = credential_parts(name, credential)?;
         if password.is_empty() {
             let why = "Password must not be empty";
-            return Err(Exception::kafka("UnacceptableCredential", why).executed());
+            return Err(Exception::kafka(ErrorCode::UnacceptableCredential, why).executed());
         }
         upsertions.push(scram::upsertion(user, number(name), password, iterations)?);
     }

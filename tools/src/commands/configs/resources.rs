@@ -6,6 +6,7 @@ use kafka_client::admin::configs::{Entry, Op, Resource, SOURCES};
 use kafka_client::cluster::Cluster;
 use kafka_client::failure::Exception;
 use kafka_client::hashed;
+use protocol::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The resource type of an entity type, and the config source of its dynamic configs.
@@ -48,7 +49,7 @@ fn check_topic(name: &str) -> Result<(), Exception> {
         }
         _ => return Ok(()),
     };
-    Err(Exception::kafka("InvalidTopic", format!("Topic name is invalid: {why}")))
+    Err(Exception::kafka(ErrorCode::InvalidTopicException, format!("Topic name is invalid: {why}")))
 }
 
 /// Lists all entities of a type.
@@ -66,7 +67,8 @@ fn all(cluster: &mut Cluster, kind: &str) -> Result<Vec<String>, Exception> {
                 Ok(others) => more = others,
                 // Older brokers list client metrics alone.
                 Err(exception)
-                    if exception.is("UnsupportedVersion") || exception.is("ClusterAuthorization") => {}
+                    if exception.is(ErrorCode::UnsupportedVersion)
+                        || exception.is(ErrorCode::ClusterAuthorizationFailed) => {}
                 Err(exception) => return Err(exception),
             }
             names
@@ -161,7 +163,7 @@ pub(super) fn alter(
             deleted.iter().chain(added.keys()).filter(is_unknown).map(String::as_str).collect();
         if !unknown.is_empty() {
             let why = format!("Invalid broker logger(s): {}", unknown.join(","));
-            return Err(Exception::kafka("InvalidConfiguration", why).into());
+            return Err(Exception::kafka(ErrorCode::InvalidConfig, why).into());
         }
     }
     let removals = deleted.iter().map(|key| (key.clone(), Op::Delete, Some(String::new())));

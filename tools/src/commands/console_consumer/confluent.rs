@@ -2,7 +2,7 @@
 //! decoded with their schemas from a registry.
 
 use decode::{Format, Frame, Part, SchemaId, Style};
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use metadata::config::Props;
 use schema_registry::{SchemaRegistry, config};
 use std::time::Duration;
@@ -81,7 +81,7 @@ impl SchemaDecoder {
     ) -> Result<String, Exception> {
         let (mut text, id) = match bytes.map(|bytes| self.decode(topic, part, header, bytes)) {
             Some(Ok((json, id))) => (json, id.to_string()),
-            Some(Err(message)) => return Err(Exception::kafka("Serialization", message)),
+            Some(Err(message)) => return Err(Exception::new(ErrorKind::Serialization, message)),
             // Confluent applies `null.literal` to the id of a key, but not of a value.
             None => (null.to_owned(), if part == Part::Key { null } else { "null" }.to_owned()),
         };

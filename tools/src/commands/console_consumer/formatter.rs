@@ -6,7 +6,7 @@ use crate::cli::numbers;
 use decode::Part;
 use decode::internal::{CoordinatorRecords, Family, Unreadable, remote_log};
 use kafka_client::consumer::ConsumerRecord;
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use protocol::records::TimestampType;
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -107,9 +107,8 @@ impl Formatter {
             Self::Nothing => {}
             Self::Coordinator { records, types } => coordinator(records, types, record, out)?,
             Self::RemoteLog => {
-                let value = remote_log::read(record.value.unwrap_or_default()).map_err(|why| {
-                    Exception::new("org.apache.kafka.common.KafkaException", why.to_string())
-                })?;
+                let value = remote_log::read(record.value.unwrap_or_default())
+                    .map_err(|why| Exception::new(ErrorKind::Kafka, why.to_string()))?;
                 writeln!(out, "partition: {}, offset: {}, value: {value}", partition, record.offset)?;
             }
         }
@@ -130,7 +129,7 @@ fn coordinator(
         Err(Unreadable::UnknownType(_)) => return Ok(()),
         Err(Unreadable::Broken(why)) => {
             let text = format!("Could not read record at offset {} due to: {why}", record.offset);
-            return Err(Exception::new("java.lang.RuntimeException", text).into());
+            return Err(Exception::new(ErrorKind::Runtime, text).into());
         }
     };
     let value = read
@@ -347,7 +346,7 @@ impl Deserializer {
     }
 
     fn show(self, bytes: &[u8]) -> Result<String, Exception> {
-        let wrong = |text: String| Exception::kafka("Serialization", text);
+        let wrong = |text: String| Exception::new(ErrorKind::Serialization, text);
         let size = |name: &str, size: usize| {
             wrong(format!("Size of data received by {name}Deserializer is not {size}"))
         };

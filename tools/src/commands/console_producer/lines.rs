@@ -2,7 +2,7 @@
 //!
 //! The rules and error messages are those of Kafka's `LineMessageReader`.
 
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use regex::Regex;
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ pub struct LineRecord {
 }
 
 fn failure(text: impl Into<String>) -> Exception {
-    Exception::new("org.apache.kafka.common.KafkaException", text.into())
+    Exception::new(ErrorKind::Kafka, text.into())
 }
 
 impl LineFormat {

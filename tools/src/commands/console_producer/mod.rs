@@ -6,7 +6,7 @@ use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::cli::{EarlyExit, Outcome, given};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::client_config::Client;
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use kafka_client::files::Encoding;
 use kafka_client::producer::{BatchResult, Producer, ProducerRecord};
 use kafka_client::warning::warn;
@@ -162,7 +162,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     }
     let class = options.value("line-reader").unwrap_or(LINE_READER);
     if class != LINE_READER {
-        return Err(Exception::new("java.lang.ClassNotFoundException", class).into());
+        return Err(Exception::new(ErrorKind::ClassNotFound, class).into());
     }
     let mut reader = given::settings(options, "reader-config")?;
     reader.extend(given::pairs(given::values(options, ["reader-property", "property"])));
@@ -242,12 +242,8 @@ impl Session {
             self.wait_for_input(streams)?;
             let input = match streams.input.fill_buf() {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
-                input => input.map_err(|why| {
-                    Exception::new(
-                        "org.apache.kafka.common.KafkaException",
-                        format!("java.io.IOException: {why}"),
-                    )
-                })?,
+                input => input
+                    .map_err(|why| Exception::new(ErrorKind::Kafka, format!("java.io.IOException: {why}")))?,
             };
             if input.is_empty() {
                 if !line.is_empty() {
@@ -272,7 +268,7 @@ impl Session {
                     line.push(byte);
                 } else {
                     let why = format!("A line is longer than {LINE_MAX} bytes.");
-                    return Err(Exception::new("org.apache.kafka.common.KafkaException", why).into());
+                    return Err(Exception::new(ErrorKind::Kafka, why).into());
                 }
             }
         }

@@ -6,7 +6,7 @@
 //! Invariant: a missing or unreadable number is an error with its line. It is never taken for 0.
 
 use kafka_client::admin::offsets::PartitionName;
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use kafka_client::files;
 
 #[derive(Debug, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub fn read(path: &str) -> Result<Vec<Row>, Exception> {
 }
 
 pub fn invalid(path: &str, line: usize, why: &str) -> Exception {
-    Exception::new("java.lang.RuntimeException", format!("{path}, line {line}: {why}"))
+    Exception::new(ErrorKind::Runtime, format!("{path}, line {line}: {why}"))
 }
 
 fn parse(text: &str) -> Result<Vec<Row>, (usize, String)> {

@@ -12,6 +12,7 @@ use kafka_client::cluster::Cluster;
 use kafka_client::failure::Exception;
 use kafka_client::warning::warn;
 use kafka_client::{calendar, hashed};
+use protocol::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The options that select the target of a reset.
@@ -310,7 +311,7 @@ pub(crate) fn read(options: &Options, groups: &[String]) -> Result<BTreeMap<Stri
         let is_legal = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
         if groups.contains(&group) && (partition.0.is_empty() || !partition.0.chars().all(is_legal)) {
             let why = format!("{path}, line {line}: {:?} is not a valid topic name", partition.0);
-            return Err(Exception::kafka("InvalidTopic", why));
+            return Err(Exception::kafka(ErrorCode::InvalidTopicException, why));
         }
         if !groups.contains(&group) && !plans.contains_key(&group) {
             warn(&format!(
@@ -360,7 +361,10 @@ mod tests {
     #[test]
     fn an_invalid_topic_name_is_reported_with_its_line() {
         let error = plan_of("t,0,5\n't',1,7\n").unwrap_err();
-        assert!(error.is("InvalidTopic") && error.message().contains("line 2: \"'t'\""), "{error}");
+        assert!(
+            error.is(ErrorCode::InvalidTopicException) && error.message().contains("line 2: \"'t'\""),
+            "{error}"
+        );
     }
 
     #[test]

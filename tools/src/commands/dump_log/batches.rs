@@ -6,7 +6,7 @@ use crate::commands::dump_log::FINDINGS_MAX;
 use crate::commands::dump_log::decoder::Decoder;
 use crate::commands::dump_log::segment::{BatchRecords, FileBatch, Segment, old_records};
 use decode::internal::ControlRecords;
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use protocol::Offset;
 use protocol::compress::{Codec, Scratch};
 use protocol::records::{BatchView, ControlType, EndTxnMarker, Record, TimestampType};
@@ -46,7 +46,7 @@ pub fn dump(
             let end = range.end;
             name.get(range).ok_or_else(|| {
                 let text = format!("begin 0, end {end}, length {}", name.len());
-                Exception::new("java.lang.StringIndexOutOfBoundsException", text)
+                Exception::new(ErrorKind::IndexOutOfBounds, text)
             })
         };
         let offset = super::number(part(0..20)?)?;
@@ -134,7 +134,7 @@ impl Printer<'_> {
             Ok(Codec::Zstd) => "zstd",
             Err(id) => {
                 let text = format!("Unknown compression type id: {id}");
-                return Err(Exception::new("java.lang.IllegalArgumentException", text).into());
+                return Err(Exception::new(ErrorKind::IllegalArgument, text).into());
             }
         };
         writeln!(
@@ -207,7 +207,7 @@ impl Printer<'_> {
             Some(kind @ (ControlType::Abort | ControlType::Commit)) => {
                 let marker = EndTxnMarker::parse(record.key, record.value).ok_or_else(|| {
                     let text = "Could not parse the value of a transaction marker".to_string();
-                    Exception::new("org.apache.kafka.common.InvalidRecordException", text)
+                    Exception::new(ErrorKind::MalformedRecord, text)
                 })?;
                 let kind = if kind == ControlType::Commit { "COMMIT" } else { "ABORT" };
                 let epoch = marker.coordinator_epoch;
@@ -223,12 +223,13 @@ impl Printer<'_> {
             }
             None => {
                 let text = "Invalid key for a control record".to_string();
-                return Err(Exception::new("org.apache.kafka.common.InvalidRecordException", text).into());
+                return Err(Exception::new(ErrorKind::MalformedRecord, text).into());
             }
         };
-        let body = self.control.read(name, value).map_err(|why| {
-            Exception::new("org.apache.kafka.common.InvalidRecordException", format!("{name}: {why}"))
-        })?;
+        let body = self
+            .control
+            .read(name, value)
+            .map_err(|why| Exception::new(ErrorKind::MalformedRecord, format!("{name}: {why}")))?;
         Ok(write!(self.out, " {title} {body}")?)
     }
 

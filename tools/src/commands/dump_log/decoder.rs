@@ -1,7 +1,7 @@
 //! Kafka's built-in decoders for record keys and values.
 
 use decode::internal::{CoordinatorRecords, Family, MetadataRecords, Unreadable, remote_log};
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 
 pub enum Decoder {
     Classes { key: Class, value: Class },
@@ -37,15 +37,15 @@ impl Class {
             "LongDecoder" => Self::Long,
             "DefaultDecoder" => Self::Default,
             _ => {
-                let cause = Exception::new("java.lang.ClassNotFoundException", name);
-                let outer = Exception::new("java.lang.RuntimeException", "Failed to load decoder class");
+                let cause = Exception::new(ErrorKind::ClassNotFound, name);
+                let outer = Exception::new(ErrorKind::Runtime, "Failed to load decoder class");
                 return Err(Exception { cause: Some(Box::new(cause)), ..outer });
             }
         })
     }
 
     fn show(self, bytes: &[u8]) -> Result<String, Exception> {
-        let short = || super::exception_without_message("java.nio.BufferUnderflowException");
+        let short = || super::exception_without_message(ErrorKind::BufferUnderflow);
         Ok(match self {
             Self::String => String::from_utf8_lossy(bytes).into_owned(),
             Self::Integer => i32::from_be_bytes(*bytes.first_chunk().ok_or_else(short)?).to_string(),
@@ -78,7 +78,7 @@ impl Decoder {
                         "Failed to decode message at offset {offset} using the specified decoder (message had a \
                          missing key)"
                     );
-                    return Err(Exception::new("java.lang.RuntimeException", text));
+                    return Err(Exception::new(ErrorKind::Runtime, text));
                 };
                 coordinator(records, offset, key, value)
             }

@@ -4,7 +4,7 @@
 use crate::cli::EarlyExit;
 use crate::commands::dump_log::FINDINGS_MAX;
 use crate::commands::dump_log::segment::{BatchRecords, FileBatch, Segment, old_records};
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use protocol::compress::Scratch;
 use protocol::records::BatchView;
 use protocol::{Offset, Reader, Timestamp};
@@ -108,7 +108,7 @@ impl<E: Entry> Entries<E> {
 }
 
 fn corrupt(text: String) -> Exception {
-    Exception::new("org.apache.kafka.storage.internals.log.CorruptIndexException", text)
+    Exception::new(ErrorKind::CorruptIndex, text)
 }
 
 /// A path as Java makes it absolute.
@@ -161,7 +161,7 @@ pub fn dump_offsets(
         }
         let mut batches = log.batches(u64::from(entry.position), batch_size_max)?;
         let Some(batch) = batches.next_batch()? else {
-            return Err(super::exception_without_message("java.util.NoSuchElementException").into());
+            return Err(super::exception_without_message(ErrorKind::NoSuchElement).into());
         };
         let last = batch.last_offset();
         if last != entry.offset && found.len() < FINDINGS_MAX {
@@ -291,7 +291,7 @@ pub fn dump_aborted(path: &Path, out: &mut dyn Write) -> Result<(), EarlyExit> {
                 "Unexpected aborted transaction version {version} in transaction index {}, current version is 0",
                 absolute(path)
             );
-            return Err(Exception::new("org.apache.kafka.common.KafkaException", text).into());
+            return Err(Exception::new(ErrorKind::Kafka, text).into());
         }
         writeln!(
             out,

@@ -15,7 +15,7 @@ use batches::{DumpOptions, Gaps};
 use decode::internal::{CoordinatorRecords, Family, MetadataRecords};
 use decoder::{Class, Decoder};
 use indexes::{IndexMode, Mismatches, TimeFindings};
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use std::io::{self, Write};
 use std::path::Path;
 
@@ -212,21 +212,17 @@ impl Findings {
 
 /// A number in the name of a file.
 fn number(text: &str) -> Result<i64, Exception> {
-    text.parse().map_err(|_| {
-        Exception::new("java.lang.NumberFormatException", format!("For input string: \"{text}\""))
-    })
+    text.parse().map_err(|_| Exception::new(ErrorKind::NumberFormat, format!("For input string: \"{text}\"")))
 }
 
 /// Java's exception for a file that cannot be read.
 fn read_error(path: &Path, why: &io::Error) -> Exception {
     match why.kind() {
-        io::ErrorKind::NotFound => {
-            Exception::new("java.nio.file.NoSuchFileException", path.display().to_string())
-        }
+        io::ErrorKind::NotFound => Exception::new(ErrorKind::NoSuchFile, path.display().to_string()),
         io::ErrorKind::PermissionDenied => {
-            Exception::new("java.nio.file.AccessDeniedException", path.display().to_string())
+            Exception::new(ErrorKind::AccessDenied, path.display().to_string())
         }
-        _ => Exception::new("java.io.IOException", format!("{}: {why}", path.display())),
+        _ => Exception::new(ErrorKind::Io, format!("{}: {why}", path.display())),
     }
 }
 
@@ -237,9 +233,9 @@ fn not_found(path: &Path, why: &io::Error) -> Exception {
         io::ErrorKind::PermissionDenied => "Permission denied".to_owned(),
         _ => why.to_string(),
     };
-    Exception::new("java.io.FileNotFoundException", format!("{} ({why})", path.display()))
+    Exception::new(ErrorKind::CannotOpenFile, format!("{} ({why})", path.display()))
 }
 
-fn exception_without_message(class: &str) -> Exception {
-    Exception { message: None, ..Exception::new(class, String::new()) }
+fn exception_without_message(kind: ErrorKind) -> Exception {
+    Exception { message: None, ..Exception::new(kind, String::new()) }
 }

@@ -4,11 +4,11 @@
 //!
 //! Invariant: memory holds only a header and a chunk of a body, or one batch and one record of bounded size.
 
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use protocol::compress::{Codec, Decompressor, Scratch};
 use protocol::records::{BATCH_OVERHEAD, BatchView, HEAD_SIZE, LOG_OVERHEAD, LegacyMessage, Record};
 use protocol::varint::{VARINT_SIZE_MAX, read_varint};
-use protocol::{Offset, Timestamp};
+use protocol::{ErrorCode, Offset, Timestamp};
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -53,7 +53,7 @@ impl Segment {
     pub fn batches(&self, position: u64, size: u64) -> Result<FileBatches<'_>, Exception> {
         if position > self.size {
             let text = format!("Slice from position {position} exceeds end position of {}", self.describe());
-            return Err(Exception::new("java.lang.IllegalArgumentException", text));
+            return Err(Exception::new(ErrorKind::IllegalArgument, text));
         }
         Ok(FileBatches { segment: self, position, end: position.saturating_add(size).min(self.size) })
     }
@@ -86,8 +86,8 @@ impl<'s> FileBatches<'s> {
         self.segment.read(&mut head[..have], position)?;
         let length = i32::from_be_bytes(head[LENGTH_AT..LENGTH_AT + 4].try_into().expect("four bytes"));
         if length < LENGTH_MIN {
-            return Err(Exception::new(
-                "org.apache.kafka.common.errors.CorruptRecordException",
+            return Err(Exception::kafka(
+                ErrorCode::CorruptMessage,
                 format!(
                     "Found record size {length} smaller than minimum record overhead ({LENGTH_MIN}) in file {}.",
                     self.segment.path.display()
@@ -177,7 +177,7 @@ impl<'s, 'p> BatchRecords<'s, 'p> {
     pub fn new(batch: &BatchView<'p>, scratch: &'s mut Scratch) -> Result<Self, Exception> {
         let codec = batch.codec().map_err(|id| {
             let text = format!("Unknown compression type id: {id}");
-            Exception::new("java.lang.IllegalArgumentException", text)
+            Exception::new(ErrorKind::IllegalArgument, text)
         })?;
         Ok(Self {
             decompressor: Decompressor::new(scratch, codec, 2, batch.payload(), u64::MAX),
@@ -216,7 +216,7 @@ impl<'s, 'p> BatchRecords<'s, 'p> {
         while self.buffer.len() < size {
             let piece = self.decompressor.next_chunk().map_err(|_| {
                 let text = "Failed to decompress record stream".to_string();
-                Exception::new("org.apache.kafka.common.KafkaException", text)
+                Exception::new(ErrorKind::Kafka, text)
             })?;
             if piece.is_empty() {
                 return Ok(());
@@ -228,13 +228,12 @@ impl<'s, 'p> BatchRecords<'s, 'p> {
 }
 
 fn invalid_record() -> Exception {
-    let class = "org.apache.kafka.common.InvalidRecordException";
-    Exception::new(class, "Found invalid record structure".to_string())
+    Exception::new(ErrorKind::MalformedRecord, "Found invalid record structure".to_string())
 }
 
 fn too_large(size: u64) -> Exception {
     let text = format!("{size} bytes are more than are opened at once ({OPENED_SIZE_MAX})");
-    Exception::new("java.lang.OutOfMemoryError", text)
+    Exception::new(ErrorKind::OutOfMemory, text)
 }
 
 /// One record of formats 0 and 1.

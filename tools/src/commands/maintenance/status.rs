@@ -11,6 +11,7 @@ use kafka_client::health::problems::Severity;
 use kafka_client::health::quorum::Quorum;
 use kafka_client::health::status::Status;
 use kafka_client::strays;
+use protocol::ErrorCode;
 use std::time::Duration;
 
 pub static TOOL: Tool = tool(
@@ -82,7 +83,7 @@ fn load(options: &Options) -> Result<Status, EarlyExit> {
     cluster.set_quiet();
     cluster.set_timeout(Duration::from_millis(timeout_ms.unsigned_abs().into()));
     match Status::load(&mut cluster) {
-        Err(exception) if exception.is("Timeout") => {
+        Err(exception) if exception.is(ErrorCode::RequestTimedOut) => {
             let servers = options.value("bootstrap-server").unwrap_or_default();
             Err(Exception::terse(format!("No broker at {servers} responded within {timeout_ms} ms.")).into())
         }

@@ -6,7 +6,7 @@ use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::cluster::{Cluster, Route};
 use kafka_client::consumer::{CLOSE_TIMEOUT, Consumer, ConsumerRecord, Subscription};
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception, OptionError};
 use kafka_client::producer::{Producer, ProducerRecord};
 use kafka_client::{client_config, signals};
 use metadata::config::Props;
@@ -130,7 +130,7 @@ fn plan(options: &Options, streams: &mut Streams<'_>) -> Result<Plan, EarlyExit>
     let number = |text: &str, name: &str| {
         text.parse::<i32>().map_err(|_| {
             let text = format!("Cannot parse argument '{text}' of option {name}");
-            EarlyExit::from(Exception::new("joptsimple.OptionArgumentConversionException", text))
+            EarlyExit::from(Exception::new(ErrorKind::Option(OptionError::ArgumentConversion), text))
         })
     };
     let count = number(&given[2], "num-records")?;
@@ -241,7 +241,7 @@ fn measure(
         }
         let Some(mut fetched) = consumer.poll(Instant::now() + POLL_TIMEOUT)? else {
             let text = "poll() timed out before finding a result (timeout:[60000ms])";
-            return Err(Exception::new("java.lang.RuntimeException", text).into());
+            return Err(Exception::new(ErrorKind::Runtime, text).into());
         };
         let elapsed = began.elapsed();
         let first = fetched.next_record()?;
@@ -252,7 +252,7 @@ fn measure(
         }
         if count > 1 {
             let text = format!("Only one result was expected during this test. We found [{count}]");
-            return Err(Exception::new("java.lang.RuntimeException", text).into());
+            return Err(Exception::new(ErrorKind::Runtime, text).into());
         }
         if number % 1000 == 0 {
             writeln!(streams.out, "{number}\t{}", double(elapsed.as_nanos() as f64 / 1000.0 / 1000.0))?;
@@ -271,7 +271,7 @@ fn check(sent: &ProducerRecord<'_>, found: &ConsumerRecord<'_>) -> Result<(), Ex
     let wrong = |what: &str, found: String, sent: String| {
         let text =
             format!("The message {what} read [{found}] did not match the message {what} sent [{sent}]");
-        Err(Exception::new("java.lang.RuntimeException", text))
+        Err(Exception::new(ErrorKind::Runtime, text))
     };
     if found.value != sent.value {
         return wrong("value", text(found.value), text(sent.value));
@@ -282,11 +282,11 @@ fn check(sent: &ProducerRecord<'_>, found: &ConsumerRecord<'_>) -> Result<(), Ex
     let headers: Vec<Header<'_>> = found.headers.into_iter().flatten().collect();
     if headers.is_empty() && !sent.headers.is_empty() {
         let text = "Expected message headers but received none";
-        return Err(Exception::new("java.lang.RuntimeException", text));
+        return Err(Exception::new(ErrorKind::Runtime, text));
     }
     if headers.len() != sent.headers.len() {
         let text = "Header count mismatch between sent and received messages";
-        return Err(Exception::new("java.lang.RuntimeException", text));
+        return Err(Exception::new(ErrorKind::Runtime, text));
     }
     let shown = |header: &Header<'_>| format!("{}:{}", text(Some(header.key)), text(header.value));
     match headers.iter().zip(sent.headers).find(|(found, sent)| found != sent) {

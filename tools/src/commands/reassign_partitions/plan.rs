@@ -7,8 +7,8 @@ use crate::cli::{EarlyExit, given};
 use kafka_client::admin::offsets::{PartitionName, shown};
 use kafka_client::admin::reassignment_plan::{FIELDS, decode};
 use kafka_client::cluster::Cluster;
-use kafka_client::failure::Exception;
-use kafka_client::json::{self, ADMIN_COMMAND_FAILED, ADMIN_OPERATION};
+use kafka_client::failure::{ErrorKind, Exception};
+use kafka_client::json;
 use metadata::controller::placement::{Usable, place};
 use protocol::{BrokerId, ErrorCode, Rng};
 use std::collections::BTreeSet;
@@ -19,7 +19,7 @@ pub(super) fn replica((id, topic, index): &Replica) -> String {
 }
 
 fn failed(why: String) -> Exception {
-    Exception::new(ADMIN_COMMAND_FAILED, why)
+    Exception::new(ErrorKind::CommandFailed, why)
 }
 
 pub(crate) fn read(path: &str) -> Result<Raw, Exception> {
@@ -81,7 +81,7 @@ pub(super) fn current(cluster: &mut Cluster, proposed: &Assignment) -> Result<As
         return Ok(current);
     }
     let why = format!("Unable to find partition: {}", absent.join(", "));
-    Err(Exception::kafka("UnknownTopicOrPartition", why).executed())
+    Err(Exception::kafka(ErrorCode::UnknownTopicOrPartition, why).executed())
 }
 
 /// Prints the current assignment of the topics, and a proposed assignment on these brokers.
@@ -125,7 +125,7 @@ pub(super) fn generate(
     if is_by_rack && without != 0 && without != usable.len() {
         let why = "Not all brokers have rack information. Add --disable-rack-aware in command line to make replica assignment \
                    without rack information.";
-        return Err(Exception::new(ADMIN_OPERATION, why).into());
+        return Err(Exception::new(ErrorKind::OperationFailed, why).into());
     }
     let mut rng = Rng::new(kafka_client::calendar::now() as u64);
     let mut proposed = Assignment::new();
@@ -136,7 +136,7 @@ pub(super) fn generate(
             .collect();
         let factor = rows.first().map_or(1, |replicas| replicas.len()) as i32;
         let placed = place(usable.iter().cloned(), rows.len(), factor, &mut rng)
-            .map_err(|why| Exception::kafka("InvalidReplicationFactor", why))?;
+            .map_err(|why| Exception::kafka(ErrorCode::InvalidReplicationFactor, why))?;
         let placed = placed.into_iter().enumerate().map(|(index, brokers)| {
             ((topic.clone(), index as i32), brokers.into_iter().map(|BrokerId(id)| id).collect())
         });

@@ -7,6 +7,7 @@ use crate::cli::EarlyExit;
 use kafka_client::admin::offsets::shown;
 use kafka_client::cluster::{Cluster, Route, checked, find_topic};
 use kafka_client::failure::Exception;
+use protocol::ErrorCode;
 use protocol::client::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest};
 use std::collections::BTreeMap;
 
@@ -131,7 +132,7 @@ pub(super) fn replica_dirs(
             checked(response.error_code, None).map(|()| response.into_owned())
         });
         let response = match response {
-            Err(exception) if exception.is("BrokerNotAvailable") => continue,
+            Err(exception) if exception.is(ErrorCode::BrokerNotAvailable) => continue,
             response => response.map_err(Exception::executed)?,
         };
         for dir in response.results.iter().filter(|dir| dir.error_code == 0) {

@@ -19,6 +19,7 @@ use kafka_client::admin::offsets::PartitionName;
 use kafka_client::admin::streams_groups::subtopologies;
 use kafka_client::cluster::{Cluster, Route};
 use kafka_client::failure::Exception;
+use protocol::ErrorCode;
 use protocol::client::streams_group_describe::{DescribedGroup, StreamsGroupDescribeRequest};
 use std::collections::BTreeSet;
 
@@ -197,8 +198,8 @@ pub(crate) fn select(cluster: &mut Cluster, ids: &[&String]) -> Result<BTreeSet<
     for (id, group) in describe_groups(cluster, ids, false) {
         match group {
             Ok(_) => _ = selected.insert(id),
-            Err(exception) if exception.is("GroupIdNotFound") => {}
-            Err(exception) if exception.is("UnsupportedVersion") => _ = unsupported.insert(id),
+            Err(exception) if exception.is(ErrorCode::GroupIdNotFound) => {}
+            Err(exception) if exception.is(ErrorCode::UnsupportedVersion) => _ = unsupported.insert(id),
             Err(exception) => return Err(exception),
         }
     }

@@ -15,7 +15,7 @@ use crate::commands::group_tools::{columns, usage};
 use kafka_client::admin::batches::only;
 use kafka_client::admin::offsets::{PartitionName, shown};
 use kafka_client::cluster::{Cluster, find_topic};
-use kafka_client::failure::Exception;
+use kafka_client::failure::{ErrorKind, Exception};
 use kafka_client::hashed;
 use protocol::ErrorCode;
 use std::collections::BTreeSet;
@@ -39,7 +39,7 @@ pub(super) fn run(options: &Options, cluster: &mut Cluster, streams: &mut Stream
             described.extend(describe_groups(cluster, &[&id], false));
         }
         let group = match described[&id].clone() {
-            Err(exception) if exception.is("GroupIdNotFound") => None,
+            Err(exception) if exception.is(ErrorCode::GroupIdNotFound) => None,
             described => Some(described.map_err(Exception::wrapped)?),
         };
         let plan = plan(options, cluster, &id, group.as_ref(), from_file.get(&id), streams)?;
@@ -137,12 +137,16 @@ fn is_of_another_type(cluster: &mut Cluster, id: &str) -> Result<bool, Exception
         // A broker before Kafka 4.0 describes an unknown group as dead.
         Ok(group) => return Ok(group.state != "Dead"),
         // It is a classic group of another protocol, such as Connect's.
-        Err(exception) if exception.class == "java.lang.IllegalArgumentException" => return Ok(true),
-        Err(exception) if exception.is("GroupIdNotFound") => {}
+        Err(exception) if exception.kind == ErrorKind::IllegalArgument => return Ok(true),
+        Err(exception) if exception.is(ErrorCode::GroupIdNotFound) => {}
         Err(exception) => return Err(exception),
     }
     match only(cluster.describe_share_groups(&[id])) {
-        Err(exception) if exception.is("GroupIdNotFound") || exception.is("UnsupportedVersion") => Ok(false),
+        Err(exception)
+            if exception.is(ErrorCode::GroupIdNotFound) || exception.is(ErrorCode::UnsupportedVersion) =>
+        {
+            Ok(false)
+        }
         described => described.map(|_| true),
     }
 }
@@ -183,7 +187,7 @@ fn delete_internal_topics(
     let Some(exception) = cluster.delete_each_topic(topics).into_values().find_map(Result::err) else {
         return Ok(());
     };
-    let why = match exception.is("UnknownTopicOrPartition") {
+    let why = match exception.is(ErrorCode::UnknownTopicOrPartition) {
         true => "because the topics do not exist.".to_owned(),
         false => format!("due to {exception}"),
     };

@@ -10,6 +10,7 @@ use kafka_client::consumer::{Consumer, Event, Fetched, Subscription, TopicPartit
 use kafka_client::failure::Exception;
 use kafka_client::signals;
 use metadata::config::Props;
+use protocol::ErrorCode;
 use std::time::{Duration, Instant};
 
 pub static TOOL: Tool = Tool {
@@ -230,7 +231,7 @@ fn commit(consumer: &mut Consumer, at: &TopicPartition, streams: &mut Streams<'_
         }
         Err(exception) => (Vec::new(), Some(exception)),
     };
-    if let Some(exception) = why.as_ref().filter(|why| why.is("FencedInstanceId")) {
+    if let Some(exception) = why.as_ref().filter(|why| why.is(ErrorCode::FencedInstanceId)) {
         return Err(exception.clone().into());
     }
     let shown = |((topic, index), offset, _): &(TopicPartition, i64, i16)| {

@@ -176,7 +176,7 @@ impl Session {
             text(mark.key.as_deref()),
             quoted(&mark.value),
             quoted(&self.topic),
-            quoted(&format!("class {}", exception.class)),
+            quoted(&format!("class {}", exception.kind.java_class())),
             text(exception.message.as_deref()),
         );
         Ok(event("producer_send_error", &rest, streams.out)?)

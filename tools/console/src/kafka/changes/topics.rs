@@ -6,6 +6,7 @@ use crate::kafka::context::{Context, is_internal};
 use kafka_client::admin::configs::Resource;
 use kafka_client::admin::offsets::LATEST;
 use kafka_client::admin::reset::list_offsets;
+use protocol::ErrorCode;
 use protocol::client::create_partitions::CreatePartitionsTopic;
 use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig};
 use serde_json::{Value, json};
@@ -113,7 +114,8 @@ pub fn empty(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         .cluster()
         .delete_records(&ends)
         .map_err(|exception| Failure::from(exception).noting("Some records may have been deleted."))?;
-    if results.values().all(|result| result.as_ref().is_err_and(|error| error.is("PolicyViolation"))) {
+    if results.values().all(|result| result.as_ref().is_err_and(|error| error.is(ErrorCode::PolicyViolation)))
+    {
         return Err(Failure::invalid("A topic can be emptied only if its cleanup.policy includes delete."));
     }
     let errors = results.into_iter().filter_map(|(name, result)| Some((name, result.err()?)));

@@ -202,7 +202,7 @@ impl Fake {
         let response = (!is_cut_off).then(|| effect(self));
         response
             .filter(|_| self.fail_at != Some(self.request_count))
-            .ok_or(Exception::kafka("Timeout", "lost"))
+            .ok_or(Exception::kafka(ErrorCode::RequestTimedOut, "lost"))
     }
 
     fn log_dir(&self, broker: i32, path: &'static str) -> DescribeLogDirsResult<'static> {
@@ -310,7 +310,7 @@ impl Admin for Fake {
         partitions: &[(PartitionName, i64)],
     ) -> Result<BTreeMap<PartitionName, i64>, Exception> {
         if self.is_store_hung && partitions.iter().any(|(_, timestamp)| *timestamp > 0) {
-            return Err(Exception::kafka("Timeout", "hung"));
+            return Err(Exception::kafka(ErrorCode::RequestTimedOut, "hung"));
         }
         self.respond(|fake| {
             let offset = |(name, timestamp): &(PartitionName, i64)| {
@@ -349,7 +349,7 @@ impl Admin for Fake {
     fn alter(&mut self, resource: Resource, name: &str, changes: &[Change]) -> Result<(), Exception> {
         assert_eq!(BTreeSet::from_iter(changes.iter().map(|change| &change.0)).len(), changes.len());
         if self.lacks_cordons && changes[0].0 == CORDON {
-            return Err(Exception::kafka("InvalidConfiguration", "requires metadata.version >= 4.3-IV0"));
+            return Err(Exception::kafka(ErrorCode::InvalidConfig, "requires metadata.version >= 4.3-IV0"));
         }
         self.respond(|fake| {
             fake.write_count += 1;
@@ -383,7 +383,10 @@ impl Admin for Fake {
                 };
                 assert!(!fake.moving.contains_key(name), "{name:?} is being reassigned");
                 if to.iter().any(|id| fake.is_cordoned(*id)) {
-                    rejected.insert(name.clone(), Exception::kafka("InvalidReplicaAssignment", "cordoned"));
+                    rejected.insert(
+                        name.clone(),
+                        Exception::kafka(ErrorCode::InvalidReplicaAssignment, "cordoned"),
+                    );
                     continue;
                 }
                 for id in fake.start(name, to) {

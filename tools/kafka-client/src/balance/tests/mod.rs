@@ -10,6 +10,7 @@ use super::throttle::{LISTS, RATES};
 use super::*;
 use crate::admin::configs::Resource;
 use fake::{Fake, MIB};
+use protocol::ErrorCode;
 
 fn driver(name: &str, task: Task) -> Driver {
     Driver::new(
@@ -589,7 +590,9 @@ fn a_new_replication_factor_keeps_the_leader_and_spreads_over_racks() {
     let snapshot = Snapshot::read(&mut fake).unwrap();
     let plan = |factor| with_replication_factor(&snapshot, "t", factor);
     assert_eq!(Vec::from_iter(plan(2).unwrap().into_values()), [[1, 4], [3, 2], [1, 3]]);
-    assert!([0, 5].into_iter().all(|factor| plan(factor).unwrap_err().is("InvalidReplicationFactor")));
+    assert!(
+        [0, 5].into_iter().all(|factor| plan(factor).unwrap_err().is(ErrorCode::InvalidReplicationFactor))
+    );
 }
 
 #[test]

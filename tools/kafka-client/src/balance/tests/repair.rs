@@ -1,6 +1,7 @@
 //! Repairs that are partial, failed log dirs, and moves that would be rejected.
 
 use super::*;
+use protocol::ErrorCode;
 
 fn under_replicated(fake: &Fake) -> usize {
     fake.partitions().filter(|now| now.isr.len() < now.replicas.len()).count()
@@ -157,6 +158,6 @@ fn what_acls_deny_is_reported_before_anything_is_written() {
     assert!(reports(&status, "not authorized") && status.state == State::Incomplete, "{status:?}");
     fake.denials = Denials { cluster: vec!["Alter"], ..Denials::default() };
     let error = driver("one", Task::Decommission(vec![4])).step(&mut fake, 0).unwrap_err();
-    assert!(error.is("ClusterAuthorization") && error.message().contains("Alter"));
+    assert!(error.is(ErrorCode::ClusterAuthorizationFailed) && error.message().contains("Alter"));
     assert_eq!(fake.write_count, 0);
 }

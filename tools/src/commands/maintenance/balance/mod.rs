@@ -14,6 +14,7 @@ use kafka_client::calendar;
 use kafka_client::cluster::Cluster;
 use kafka_client::failure::Exception;
 use planner::Move;
+use protocol::ErrorCode;
 use std::time::{Duration, Instant};
 
 const THROTTLE: Opt = Opt::number(
@@ -261,7 +262,7 @@ fn warn_of_min_isr<'a>(
     for planned in moves {
         match min_isr.warning(cluster, planned) {
             Ok(Some(warning)) => streams.note(&format!("{warning}.\n")),
-            Err(error) if !error.is("UnknownTopicOrPartition") => return Err(error),
+            Err(error) if !error.is(ErrorCode::UnknownTopicOrPartition) => return Err(error),
             _ => {}
         }
     }
