@@ -21,6 +21,8 @@ mod readings;
 mod sample;
 mod slow;
 
+pub use peers::TIMEOUT as PEER_TIMEOUT;
+
 use crate::view::{Facts, Lifecycle};
 use console::call::{Failure, Kind};
 use console::config::Config;

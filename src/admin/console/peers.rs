@@ -14,7 +14,7 @@ use tls::http::Client;
 
 /// The path to which a query is posted, on the admin and the metrics listener.
 pub const PATH: &str = "/peer/figures";
-const TIMEOUT: Duration = Duration::from_secs(4);
+pub const TIMEOUT: Duration = Duration::from_secs(4);
 /// Just below the page's shortest polling interval.
 const REFRESH_AGE: Duration = Duration::from_millis(800);
 const AGE_MAX: Duration = Duration::from_secs(15);

@@ -3,6 +3,7 @@
 
 use super::Options;
 use super::session::{Credentials, Session};
+use crate::admin::CONSOLE_PEER_TIMEOUT;
 use crate::admin::listener::{ADMIN, Listener};
 use client::Connection;
 use kafka_client::admin::configs::Resource;
@@ -10,8 +11,9 @@ use kafka_client::cluster::{self, Cluster, Node};
 use kafka_client::failure::Exception;
 use kafka_client::health::software::{Software, identify};
 use metadata::config::Props;
+use protocol::ErrorCode;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 const URL_DEFAULT: &str = "http://localhost:9404";
@@ -32,6 +34,8 @@ pub struct Figures {
     pub seen: BTreeMap<i64, Value>,
     /// The reason for each.
     pub unseen: BTreeMap<i64, String>,
+    /// The nodes for whose response a console has waited long.
+    pub silent: BTreeSet<i64>,
 }
 
 pub fn read(options: &Options, route: &str) -> Result<Figures, String> {
@@ -57,11 +61,11 @@ pub fn read(options: &Options, route: &str) -> Result<Figures, String> {
         if figures.seen.contains_key(&id) {
             continue;
         }
-        let is_silent = figures.unseen.get(&id).is_some_and(|why| why.ends_with("timed out"));
+        let is_silent = figures.silent.contains(&id);
         cluster.set_timeout(if is_silent { SILENT_CONFIGS_TIMEOUT } else { CONFIGS_TIMEOUT });
         let configs = cluster.describe_configs(Resource::Broker, &broker.id.to_string(), false);
         let configs = configs.map_err(|it| {
-            if it.class.ends_with(".TimeoutException") {
+            if it.is(ErrorCode::RequestTimedOut) {
                 format!("it did not respond at {}:{}", broker.host, broker.port)
             } else {
                 format!("its console cannot be found; pass --url: {}", message(it))
@@ -84,11 +88,16 @@ impl Figures {
         session.sign_in()?;
         // The nonce keeps the console from returning a peer's response to an earlier command.
         let route = format!("{route}&nodes=all&nonce={}", crate::os::wall_clock().0);
-        let deadline = Instant::now() + PEERS_TIMEOUT;
+        let since = Instant::now();
         let is_pending = |node: &Value| node["figures"].is_null() && node["error"].is_null();
         let response = loop {
             let response = session.get(&route)?;
-            if !list(&response["nodes"]).any(is_pending) || Instant::now() > deadline {
+            let pending = list(&response["nodes"]).filter(|node| is_pending(node));
+            let pending = Vec::from_iter(pending.filter_map(|node| node["id"].as_i64()));
+            if since.elapsed() > CONSOLE_PEER_TIMEOUT / 2 {
+                self.silent.extend(&pending);
+            }
+            if pending.is_empty() || since.elapsed() > PEERS_TIMEOUT {
                 break response;
             }
             std::thread::sleep(PEERS_POLL_INTERVAL);
