@@ -84,7 +84,7 @@ long_parts() {
     programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
     cases:slow answers:all smoke:{all,scram,mtls} transactions:all \
     migrate:{3.6,3.9,4.4} \
-    services:{minio,azurite,keycloak} \
+    services:{minio,azurite,keycloak,apicurio} \
     tools:{kafka,ours,cluster} \
     container:{all,docker} \
     strimzi:{pod,cluster,switch} \
@@ -470,6 +470,11 @@ long_part() {
       local python
       python=$(tests/compat/peer/clients python) && tests/compat/peer/kafka fetch &&
         unshare -Urn sh -c 'ip link set lo up && exec "$@"' sh "${python#PY=}" tests/services/keycloak "$BINARY";;
+    services:apicurio)
+      need python3 java javac mvn ip apicurio
+      local python
+      python=$(tests/compat/peer/clients serializers) && tests/compat/peer/kafka fetch &&
+        unshare -Urn sh -c 'ip link set lo up && exec "$@"' sh "$python" tests/services/apicurio "$BINARY";;
     system:*)
       local options=(--part "$2")
       [ "${NIGHTLY:-}" != 1 ] || options+=(--matrix)

@@ -28,7 +28,7 @@ debian_package() {
     dpkg-deb | dpkg-shlibdeps) echo dpkg-dev;;
     qemu-system-x86_64) echo qemu-system-x86 ovmf;;
     depmod) echo kmod;;
-    keycloak) ;;
+    keycloak | apicurio) ;;
     mcopy) echo mtools;;
     mkfs.fat) echo dosfstools;;
     mkfs.ext4) echo e2fsprogs;;
@@ -87,6 +87,15 @@ fetch_keycloak() {
   write_launcher keycloak "$home/bin/kc.sh" "$(printf 'export JAVA_OPTS=%q DBUS_SYSTEM_BUS_ADDRESS=%q' "$options" "$bus")"
 }
 
+# fetch_apicurio VERSION: the arguments of its launcher are options of the JVM.
+fetch_apicurio() {
+  local home=$TOOLS/apicurio-$1 archive=$TOOLS/apicurio-registry-app-$1-all.tar.gz
+  (cd "$TOOLS" && mvn -q -B dependency:copy "-Dartifact=io.apicurio:apicurio-registry-app:$1:tar.gz:all" -DoutputDirectory=.) &&
+    mkdir -p "$home" && tar -xzf "$archive" -C "$home" --no-same-owner && rm "$archive" || return
+  write_launcher apicurio /usr/bin/env \
+    "$(printf 'set -- java -Xmx700m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 "$@" -jar %q' "$home/quarkus-run.jar")"
+}
+
 # fetch_conda NAME PACKAGE
 fetch_conda() {
   local prefix=$TOOLS/conda/$2
@@ -125,6 +134,7 @@ fetch_tool() {
     kube-apiserver) fetch_conda "$1" kubernetes-server;;
     helm) fetch_conda "$1" kubernetes-helm;;
     keycloak) fetch_keycloak 26.7.3;;
+    apicurio) fetch_apicurio 3.3.3;;
     *) return 1;;
   esac
 }

@@ -30,10 +30,14 @@ from grpc_tools import protoc
 SCHEMAS = Path(__file__).parent / "schemas"
 
 
-def order_schema(registry, kind, suffix, reference):
+def order_schema(registry, kind, suffix, reference, dialect=None):
+    def text(name):
+        saved = (SCHEMAS / name).read_text()
+        return json.dumps({"$schema": dialect} | json.loads(saved)) if dialect else saved
+
     subject = f"customer.{suffix}"
-    registry.register_schema(subject, Schema((SCHEMAS / subject).read_text(), kind))
-    return Schema((SCHEMAS / f"order.{suffix}").read_text(), kind, [SchemaReference(reference, subject, 1)])
+    registry.register_schema(subject, Schema(text(subject), kind))
+    return Schema(text(f"order.{suffix}"), kind, [SchemaReference(reference, subject, 1)])
 
 
 def avro_serializer(registry, config):
@@ -63,10 +67,11 @@ def main():
     job = json.load(sys.stdin)
     registry = SchemaRegistryClient({"url": job["registry"]})
     config = {"schema.id.serializer": write_schema_id}
+    json_schema = order_schema(registry, "JSON", "json", "customer.json", job.get("dialect"))
     serializers = {
         "avro": avro_serializer(registry, config),
         "protobuf": protobuf_serializer(registry, config),
-        "json": JSONSerializer(order_schema(registry, "JSON", "json", "customer.json"), registry, conf=config),
+        "json": JSONSerializer(json_schema, registry, conf=config),
     }
     producer = Producer({"bootstrap.servers": job["bootstrap"], "enable.idempotence": True})
     errors = []

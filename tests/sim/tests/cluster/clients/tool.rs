@@ -13,7 +13,6 @@ use kafka_client::admin::topics::Reassignment;
 use kafka_client::balance::{Admin, Change, Denials, Registration};
 use kafka_client::cluster::{Partition, Topic};
 use kafka_client::failure::Exception;
-use protocol::ApiKey;
 use protocol::Request;
 use protocol::client::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
@@ -32,6 +31,7 @@ use protocol::client::list_config_resources::ListConfigResourcesRequest;
 use protocol::client::list_partition_reassignments::ListPartitionReassignmentsRequest;
 use protocol::client::metadata::{MetadataRequest, MetadataRequestTopic};
 use protocol::client::unregister_broker::UnregisterBrokerRequest;
+use protocol::{ApiKey, ErrorCode};
 
 use super::{Client, WAIT_MS};
 use crate::cluster::Cluster;
@@ -77,7 +77,7 @@ impl Tool {
         read: impl for<'a> FnOnce(Q::Response<'a>) -> Result<T, Exception>,
     ) -> Result<T, Exception> {
         match &mut self.writes_left {
-            Some(0) => return Err(Exception::kafka("Network", "the tool is killed")),
+            Some(0) => return Err(Exception::kafka(ErrorCode::NetworkException, "the tool is killed")),
             Some(left) if WRITES.contains(&Q::KEY) => *left -= 1,
             _ => {}
         }
@@ -89,7 +89,10 @@ impl Tool {
                 Poll::Ready(Some(result)) => return result,
                 Poll::Ready(None) => {
                     self.broker.take_if(|chosen| *chosen == broker);
-                    return Err(Exception::kafka("Timeout", format!("{:?} to broker {broker}", Q::KEY)));
+                    return Err(Exception::kafka(
+                        ErrorCode::RequestTimedOut,
+                        format!("{:?} to broker {broker}", Q::KEY),
+                    ));
                 }
             }
             self.trigger.take_if(|trigger| trigger(&mut self.simulation.world.borrow_mut().cluster));
