@@ -288,6 +288,22 @@ pub mod tests {
         assert!(Run::from_json("{\n,").unwrap_err().contains("line 2"));
     }
 
+    /// Results that 0.9.0 saved have this form, and must still open.
+    #[test]
+    fn a_result_keeps_its_keys_and_nulls() {
+        let mut run = sample("a", 100, 1500);
+        run.intervals.truncate(1);
+        run.rates = [1.0, 2.5, 3.0, 4.0];
+        run.check.fields().into_iter().zip(1..).for_each(|((_, count), value)| *count = value);
+        run.settings.insert("acks".into(), "all".into());
+        run.warnings.push("w".into());
+        run.started_ms = 7;
+        run.is_generator_limit = true;
+        let saved = expect_test::expect_file!["../snapshots/result.json"];
+        saved.assert_eq(&run.to_json());
+        saved.assert_eq(&Run::from_json(&saved.data()).unwrap().to_json());
+    }
+
     #[test]
     fn record_loss_takes_precedence_in_the_exit_code() {
         let code = |check, is_interrupted| Run { check, is_interrupted, ..Run::default() }.exit_code();

@@ -83,6 +83,21 @@ fn judged(survey: &Survey) -> Value {
     report.to_json()
 }
 
+#[test]
+fn the_json_keeps_its_keys_and_nulls() {
+    let mut survey = cluster(KAFKA_4_4, "");
+    survey.nodes.retain(|id, _| *id == 1);
+    survey.nodes.insert(7, Node::default());
+    let mut report = Report::default();
+    let empty = report.to_json();
+    report.describe(&survey);
+    report.blocker("a", "blocker", "remedy").node(1);
+    report.warning("b", "warning", "").topic("t");
+    report.note("c", "note", "remedy");
+    report.unseen("d", "unseen", "remedy");
+    expect_test::expect_file!["report.json"].assert_eq(&format!("{:#}\n", json!([empty, report.to_json()])));
+}
+
 /// The only finding of the section that has these words.
 #[track_caller]
 fn find<'a>(report: &'a Value, section: &str, words: &str) -> &'a Value {

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 const SILENCE_MAX: Duration = Duration::from_secs(8);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Balancing {
     pub record: Record,
     /// The driver that holds the lease has not renewed it.

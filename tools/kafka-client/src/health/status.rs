@@ -244,7 +244,91 @@ fn query_brokers(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::Partition;
+    use crate::health::software::Software;
+    use protocol::client::describe_cluster::DescribeClusterBroker;
     use protocol::client::describe_log_dirs::DescribeLogDirsResult;
+    use protocol::client::describe_quorum::ReplicaState;
+
+    fn broker() -> Broker {
+        let registration = DescribeClusterBroker {
+            host: "h".into(),
+            port: 9092,
+            rack: Some("r".into()),
+            ..Default::default()
+        };
+        let dir = LogDir {
+            path: "/a".into(),
+            total_bytes: Some(9),
+            size_bytes: 4,
+            replica_count: 2,
+            ..LogDir::default()
+        };
+        let throttles = vec![Throttle { key: "k", rate: Some(5), is_own: true }];
+        Broker {
+            registration: Some(registration),
+            state: State::Up,
+            leader_count: 1,
+            replica_count: 2,
+            dirs: Some(vec![dir]),
+            configs: BrokerConfigs { throttles, ..BrokerConfigs::default() },
+            ..Broker::default()
+        }
+    }
+
+    fn quorum() -> Quorum {
+        let replica = |replica_id, log_end_offset, last_fetch_timestamp| ReplicaState {
+            replica_id,
+            log_end_offset,
+            last_fetch_timestamp,
+            last_caught_up_timestamp: -1,
+            ..Default::default()
+        };
+        Quorum {
+            leader_id: 3,
+            leader_epoch: 4,
+            high_watermark: 8,
+            current_voters: vec![replica(3, 9, 100), replica(2, -1, -1)],
+            observers: vec![replica(1, 7, 90)],
+            ..Default::default()
+        }
+    }
+
+    #[test]
+    fn the_json_keeps_its_keys_and_nulls() {
+        let partition = Partition {
+            index: 1,
+            error_code: 0,
+            leader: -1,
+            leader_epoch: 0,
+            replicas: vec![1, 2],
+            isr: vec![2],
+        };
+        let reassignment = Reassignment { replicas: vec![1, 2], adding: vec![1], removing: vec![2] };
+        let moving = Move { reassignment, copied_bytes: 3, largest_replica_bytes: 6 };
+        let mut balancing = Balancing::default();
+        balancing.record.leaving.insert(2);
+        balancing.record.drivers.insert("d".into(), BTreeSet::new());
+        balancing.record.rates[0] = Some(Some(10));
+        let brokers = BTreeMap::from([(1, broker()), (2, Broker::default())]);
+        let status = Status {
+            cluster_id: "c".into(),
+            problems: problems::of_broker(2, &brokers[&2]),
+            brokers,
+            quorum: Some(quorum()),
+            software: [(1, Software::Corelog("9.1.0".into())), (3, Software::Kafka)].into(),
+            topic_count: 1,
+            partition_count: 2,
+            moves: [(("t".into(), 1), moving)].into(),
+            balancing: Some(balancing),
+            strays: [(1, Vec::new())].into(),
+            unknown: ["why".into()].into(),
+            samples: [&vec![("t", &partition)], &Vec::new(), &vec![("u", &partition)]].map(sample),
+        };
+        let empty = Status { samples: [&Vec::new(); 3].map(sample), ..Status::default() };
+        let both = serde_json::json!([empty.to_json(), status.to_json()]);
+        expect_test::expect_file!["status.json"].assert_eq(&format!("{both:#}\n"));
+    }
 
     #[test]
     fn strays_are_unknown_in_an_online_log_dir_that_cannot_be_listed() {
