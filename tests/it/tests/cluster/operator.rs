@@ -55,7 +55,7 @@ fn cluster_start_keeps_topics_across_a_restart() {
 
 fn a_crash_leaves_no_partial_node(folder: &Folder, start: &str) {
     // The invalid override ends the command before it starts a node.
-    let line = |options: &str| format!("{start} --override node.id=x {options}");
+    let line = |options: &str| format!("{start} --override num.partitions=x {options}");
     let crash_at_first_write = |line: &str| {
         let mut shell = Command::new("sh");
         shell.args(["-c", "ulimit -c 0; ulimit -f 0; exec \"$0\" \"$@\""]).arg(binary());
