@@ -22,6 +22,7 @@ mod produce;
 mod reread;
 mod result;
 mod run;
+mod saved;
 mod shared;
 mod summary;
 mod target;

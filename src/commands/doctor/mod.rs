@@ -21,6 +21,7 @@ use crate::settings::{self, Settings};
 use crate::start::container;
 use crate::{os, output};
 use host::Host;
+use serde::Serialize;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
@@ -280,21 +281,37 @@ fn text(findings: &[Finding]) -> String {
     text
 }
 
+/// What `--json` prints.
+#[derive(Serialize)]
+struct Report<'a> {
+    problems: usize,
+    warnings: usize,
+    checks: Vec<Check<'a>>,
+}
+
+#[derive(Serialize)]
+struct Check<'a> {
+    check: &'static str,
+    subject: Option<&'a str>,
+    status: &'static str,
+    found: &'a str,
+    why: Option<&'a str>,
+    change: Option<&'a str>,
+}
+
 fn json(findings: &[Finding]) -> String {
-    let object = |finding: &Finding| {
-        serde_json::json!({
-            "check": finding.check,
-            "subject": finding.subject,
-            "status": finding.status.name(),
-            "found": finding.found,
-            "why": finding.advice.as_ref().map(|advice| &advice.why),
-            "change": finding.advice.as_ref().map(|advice| &advice.change),
-        })
-    };
-    let report = serde_json::json!({
-        "problems": count(findings, Status::Problem),
-        "warnings": count(findings, Status::Warning),
-        "checks": findings.iter().map(object).collect::<Vec<_>>(),
+    let checks = findings.iter().map(|finding| Check {
+        check: finding.check,
+        subject: finding.subject.as_deref(),
+        status: finding.status.name(),
+        found: &finding.found,
+        why: finding.advice.as_ref().map(|advice| advice.why.as_str()),
+        change: finding.advice.as_ref().map(|advice| advice.change.as_str()),
+    });
+    let report = serde_json::json!(Report {
+        problems: count(findings, Status::Problem),
+        warnings: count(findings, Status::Warning),
+        checks: checks.collect(),
     });
     format!("{report:#}\n")
 }

@@ -3,6 +3,7 @@
 
 use super::survey::Survey;
 use crate::output::visible;
+use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -19,16 +20,17 @@ pub enum Severity {
     Unseen,
 }
 
-/// Each severity with its heading and its field in JSON.
-const SECTIONS: [(Severity, &str, &str); 4] = [
-    (Severity::Blocker, "Blockers", "blockers"),
-    (Severity::Warning, "Warnings", "warnings"),
-    (Severity::Note, "Notes", "notes"),
-    (Severity::Unseen, "Not checked", "unseen"),
+/// Each severity with its heading.
+const SECTIONS: [(Severity, &str); 4] = [
+    (Severity::Blocker, "Blockers"),
+    (Severity::Warning, "Warnings"),
+    (Severity::Note, "Notes"),
+    (Severity::Unseen, "Not checked"),
 ];
 
-#[derive(Debug)]
+#[derive(Debug, Serialize)]
 pub struct Finding {
+    #[serde(skip)]
     severity: Severity,
     /// A stable name for scripts.
     check: &'static str,
@@ -41,9 +43,41 @@ pub struct Finding {
 #[derive(Default, Debug)]
 pub struct Report {
     /// The first line of the text, and the same in JSON.
-    cluster: Option<(String, Value)>,
+    cluster: Option<(String, Cluster)>,
     findings: Vec<Finding>,
     missing_permissions: BTreeSet<&'static str>,
+}
+
+/// What `--json` prints.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Sections<'a> {
+    cluster: Option<&'a Cluster>,
+    missing_permissions: &'a BTreeSet<&'static str>,
+    blockers: Vec<&'a Finding>,
+    warnings: Vec<&'a Finding>,
+    notes: Vec<&'a Finding>,
+    unseen: Vec<&'a Finding>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Cluster {
+    id: String,
+    nodes: Vec<Node>,
+    features: BTreeMap<String, i16>,
+    topic_count: usize,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Node {
+    id: i32,
+    broker: bool,
+    controller: bool,
+    kafka_release: Option<String>,
+    corelog: bool,
+    configs_seen: bool,
 }
 
 impl Finding {
@@ -123,47 +157,37 @@ impl Report {
             ids(&survey.voters),
             survey.topics.len()
         );
-        let nodes = survey.nodes.iter().map(|(id, node)| {
-            json!({
-                "id": id,
-                "broker": node.is_broker,
-                "controller": survey.voters.contains(id),
-                "kafkaRelease": node.release(),
-                "corelog": node.is_corelog,
-                "configsSeen": node.configs.is_some(),
-            })
+        let nodes = survey.nodes.iter().map(|(&id, node)| Node {
+            id,
+            broker: node.is_broker,
+            controller: survey.voters.contains(&id),
+            kafka_release: node.release(),
+            corelog: node.is_corelog,
+            configs_seen: node.configs.is_some(),
         });
-        let features: BTreeMap<_, _> = survey.features.iter().collect();
-        let fields = json!({
-            "id": survey.cluster_id,
-            "nodes": nodes.collect::<Value>(),
-            "features": features,
-            "topicCount": survey.topics.len(),
-        });
-        self.cluster = Some((line, fields));
+        let cluster = Cluster {
+            id: survey.cluster_id.clone(),
+            nodes: nodes.collect(),
+            features: survey.features.clone(),
+            topic_count: survey.topics.len(),
+        };
+        self.cluster = Some((line, cluster));
     }
 
     pub fn to_json(&self) -> Value {
-        let cluster = self.cluster.as_ref().map(|(_, fields)| fields);
-        let mut object = json!({"cluster": cluster, "missingPermissions": self.missing_permissions});
-        for (severity, _, field) in SECTIONS {
-            let row = |it: &Finding| {
-                json!({
-                    "check": it.check,
-                    "message": it.message,
-                    "remedy": it.remedy,
-                    "nodes": it.nodes,
-                    "topics": it.topics,
-                })
-            };
-            object[field] = self.of(severity).map(row).collect();
-        }
-        object
+        json!(Sections {
+            cluster: self.cluster.as_ref().map(|(_, cluster)| cluster),
+            missing_permissions: &self.missing_permissions,
+            blockers: self.of(Severity::Blocker).collect(),
+            warnings: self.of(Severity::Warning).collect(),
+            notes: self.of(Severity::Note).collect(),
+            unseen: self.of(Severity::Unseen).collect(),
+        })
     }
 
     pub fn to_text(&self) -> String {
         let mut text = self.cluster.as_ref().map_or_default(|(line, _)| visible(line) + "\n\n");
-        for (severity, heading, _) in SECTIONS.into_iter().filter(|it| self.of(it.0).next().is_some()) {
+        for (severity, heading) in SECTIONS.into_iter().filter(|it| self.of(it.0).next().is_some()) {
             let _ = writeln!(text, "{heading}:");
             for finding in self.of(severity) {
                 let _ = writeln!(text, "  - {}", visible(&finding.message));

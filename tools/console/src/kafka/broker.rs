@@ -12,8 +12,7 @@ use crate::call::{Call, Failure};
 use kafka_client::admin::configs::Resource;
 use kafka_client::cluster::Partition;
 use kafka_client::health::brokers::{self, Broker, State};
-use kafka_client::health::problems::{self, Problem};
-use kafka_client::health::software;
+use kafka_client::health::{problems, report};
 use serde_json::{Value, json};
 
 struct Replica<'a> {
@@ -50,12 +49,13 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let mut warnings = Warnings::default();
     let is_current = context.is_current(&dirs, &mut warnings)?;
     let count = |state| is_current.then(|| replicas.iter().filter(|replica| replica.state == state).count());
-    let mut response = broker.to_json(id);
-    software::add_to_node(&mut response, &context.software(&connections, &[])?);
+    let software = context.software(&connections, &[])?;
+    let mut response = json!(report::Broker::new(id, broker, &software));
     response["logDirsError"] = dirs.brokers.get(&id).and_then(|dirs| dirs.as_ref().err()).map(warning).into();
     response["offlineCount"] = count(ReplicaState::Offline).into();
     response["outOfSyncCount"] = count(ReplicaState::OutOfSync).into();
-    response["problems"] = problems::of_broker(id, broker).iter().map(Problem::to_json).collect();
+    response["problems"] =
+        json!(Vec::from_iter(problems::of_broker(id, broker).iter().map(report::Problem::new)));
     response["warnings"] = warnings.to_json();
     response["configs"] = configs(id, broker, context);
 

@@ -10,9 +10,9 @@ use crate::{NodeProblems, merge_slow_problems};
 use kafka_client::cluster::{Cluster, Route};
 use kafka_client::health::broker_configs::BrokerConfigs;
 use kafka_client::health::brokers::{self, Broker, State};
-use kafka_client::health::partitions::{Degraded, sample};
-use kafka_client::health::problems::{self, Problem};
-use kafka_client::health::{quorum, software};
+use kafka_client::health::partitions::Degraded;
+use kafka_client::health::software::ByNode;
+use kafka_client::health::{problems, quorum, report};
 use protocol::ErrorCode;
 use protocol::enums::AclOperation;
 use serde_json::{Value, json};
@@ -43,27 +43,27 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let problems = problems::find(&brokers, &quorum, &degraded);
     let is_current = !quorum.as_ref().is_err_and(|exception| exception.is(ErrorCode::RequestTimedOut));
     let counted = |partitions, is_known: bool| {
-        let mut counted = sample(partitions);
+        let mut counted = json!(report::Sample::new(partitions));
         counted["count"] = is_known.then(|| counted["count"].take()).into();
         counted
     };
     let quorum = warnings
         .ok("The quorum is unknown, and leaders are shown as last known", quorum.map_err(Failure::from));
-    let mut overview = json!({
+    let page = Page::of(call)?;
+    let software = context.software(&connections, &voters)?;
+    Ok(json!({
         "clusterId": connections.registry.cluster_id,
-        "problems": problems.iter().map(Problem::to_json).collect::<Value>(),
-        "brokers": brokers.iter().map(|(id, broker)| broker_json(*id, broker, &dirs)).collect::<Value>(),
-        "quorum": quorum.as_ref().map(quorum::to_json),
+        "problems": Vec::from_iter(problems.iter().map(report::Problem::new)),
+        "brokers": brokers.iter().map(|(id, broker)| broker_json(*id, broker, &dirs, &software)).collect::<Value>(),
+        "quorum": quorum.as_ref().map(|quorum| report::Quorum::new(quorum, &software)),
         "topicCount": topics.0.len(),
         "partitionCount": topics.partitions().count(),
         "offline": counted(&degraded.offline, is_current),
         "underMinIsr": counted(&degraded.under_min_isr, is_current && is_min_isr_known),
         "underReplicated": counted(&degraded.under_replicated, is_current),
-        "unhealthy": unhealthy(&degraded, &Page::of(call)?),
+        "unhealthy": unhealthy(&degraded, &page),
         "warnings": warnings.to_json(),
-    });
-    software::add_to_status(&mut overview, &context.software(&connections, &voters)?);
-    Ok(overview)
+    }))
 }
 
 /// Each partition once, with its worst state. The users' topics come first.
@@ -77,8 +77,8 @@ fn unhealthy(degraded: &Degraded<'_>, page: &Page) -> Value {
         rows.extend(list.iter().filter(|(topic, it)| seen.insert((*topic, it.index))).map(|it| (state, it)));
     }
     rows.sort_by_key(|(_, (topic, _))| is_internal(topic));
-    page.to_json(rows, |(state, partition)| {
-        let mut row = sample(&vec![*partition])["partitions"][0].take();
+    page.to_json(rows, |(state, (topic, partition))| {
+        let mut row = json!(report::Partition::new(topic, partition));
         row["state"] = state.into();
         row
     })
@@ -141,8 +141,8 @@ fn load_configs(brokers: &mut BTreeMap<i32, Broker>, connections: &Brokers, warn
     }
 }
 
-fn broker_json(id: i32, broker: &Broker, dirs: &LogDirs) -> Value {
-    let mut row = broker.to_json(id);
+fn broker_json(id: i32, broker: &Broker, dirs: &LogDirs, software: &ByNode) -> Value {
+    let mut row = json!(report::Broker::new(id, broker, software));
     row["error"] = dirs.brokers.get(&id).and_then(|dirs| dirs.as_ref().err()).map(warning).into();
     row
 }

@@ -5,7 +5,6 @@ use super::problems::{Problem, Severity};
 use crate::balance::{RATES, Record};
 use crate::cluster::Cluster;
 use crate::failure::Exception;
-use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -103,18 +102,6 @@ impl Balancing {
             ));
         }
         problems
-    }
-
-    #[must_use]
-    pub fn to_json(&self) -> Value {
-        json!({
-            "run": self.run().name(),
-            "drivers": Vec::from_iter(self.record.drivers.keys()),
-            "recordedMoveCount": self.record.moves.len(),
-            "throttleRates": self.rates().collect::<BTreeMap<_, _>>(),
-            "throttledTopics": self.throttled_topics(),
-            "decommissioning": self.record.leaving,
-        })
     }
 }
 

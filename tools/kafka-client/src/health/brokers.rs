@@ -7,7 +7,6 @@ use protocol::ApiKey;
 use protocol::client::describe_cluster::{DescribeClusterBroker, DescribeClusterRequest};
 use protocol::client::describe_log_dirs::DescribeLogDirsResult;
 use protocol::enums::AclOperation;
-use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
@@ -117,22 +116,7 @@ pub fn address(broker: &DescribeClusterBroker<'_>) -> String {
     }
 }
 
-impl Broker {
-    #[must_use]
-    pub fn to_json(&self, id: i32) -> Value {
-        let registration = self.registration.as_ref();
-        json!({
-            "id": id,
-            "host": registration.map(|broker| &broker.host),
-            "port": registration.map(|broker| broker.port),
-            "rack": registration.and_then(|broker| broker.rack.as_deref()),
-            "state": self.state.name(),
-            "leaderCount": self.leader_count,
-            "replicaCount": self.replica_count,
-            "logDirs": self.dirs.as_ref().map(|dirs| dirs.iter().map(LogDir::to_json).collect::<Value>()),
-        })
-    }
-}
+impl Broker {}
 
 impl State {
     #[must_use]
@@ -171,17 +155,5 @@ impl LogDir {
             unreadable: offline.chain(damaged).collect(),
             holes,
         }
-    }
-
-    fn to_json(&self) -> Value {
-        json!({
-            "path": self.path,
-            "error": self.error,
-            "cordoned": self.is_cordoned,
-            "totalBytes": self.total_bytes,
-            "usableBytes": self.usable_bytes,
-            "sizeBytes": self.size_bytes,
-            "replicaCount": self.replica_count,
-        })
     }
 }

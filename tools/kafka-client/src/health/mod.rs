@@ -6,5 +6,6 @@ pub mod brokers;
 pub mod partitions;
 pub mod problems;
 pub mod quorum;
+pub mod report;
 pub mod software;
 pub mod status;

@@ -9,11 +9,9 @@ use crate::failure::Exception;
 use metadata::config::Props;
 use metadata::config::topic::ThrottledReplicas;
 use protocol::client::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
-use serde_json::{Value, json};
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
-const SAMPLE_COUNT_MAX: usize = 50;
 const REQUEST_TOPICS_MAX: usize = 100;
 pub const THROTTLED_LEADERS: &str = "leader.replication.throttled.replicas";
 pub const THROTTLED_FOLLOWERS: &str = "follower.replication.throttled.replicas";
@@ -109,19 +107,4 @@ pub fn is_offline(partition: &Partition) -> bool {
 #[must_use]
 pub fn is_under_replicated(partition: &Partition) -> bool {
     !is_offline(partition) && partition.isr.len() < partition.replicas.len()
-}
-
-/// The count, and the first partitions.
-#[must_use]
-pub fn sample(partitions: &Partitions<'_>) -> Value {
-    let rows = partitions.iter().take(SAMPLE_COUNT_MAX).map(|(topic, partition)| {
-        json!({
-            "topic": topic,
-            "partition": partition.index,
-            "leader": (partition.leader >= 0).then_some(partition.leader),
-            "replicas": partition.replicas,
-            "isr": partition.isr,
-        })
-    });
-    json!({"count": partitions.len(), "partitions": rows.collect::<Value>()})
 }

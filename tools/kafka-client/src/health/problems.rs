@@ -8,7 +8,6 @@ use crate::balance::RATES;
 use crate::cluster::Partition;
 use crate::failure::Exception;
 use protocol::ErrorCode;
-use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The kind of each problem and its page of the manual.
@@ -88,15 +87,9 @@ impl Severity {
 }
 
 impl Problem {
-    #[must_use]
-    pub fn to_json(&self) -> Value {
-        json!({
-            "severity": self.severity.name(),
-            "kind": self.kind,
-            "title": self.title,
-            "cause": self.cause,
-            "manual": self.rank().map(|at| MANUAL[at].1),
-        })
+    /// The page of the manual.
+    pub(super) fn manual(&self) -> Option<&'static str> {
+        self.rank().map(|at| MANUAL[at].1)
     }
 
     fn rank(&self) -> Option<usize> {

@@ -4,7 +4,6 @@ use crate::admin::quorum::describe;
 use crate::cluster::{Cluster, Route, exception_of};
 use crate::failure::Exception;
 use protocol::client::describe_quorum::{ReplicaState, ResponsePartitionData};
-use serde_json::{Value, json};
 
 pub type Quorum = ResponsePartitionData<'static>;
 
@@ -47,34 +46,5 @@ pub fn observer_in_place_of<'q>(quorum: &'q Quorum, voter: &ReplicaState) -> Opt
         observer.replica_id == voter.replica_id
             && observer.replica_directory_id != voter.replica_directory_id
             && observer.last_fetch_timestamp > voter.last_fetch_timestamp
-    })
-}
-
-/// Offsets are strings, because they can exceed the integers of JavaScript.
-#[must_use]
-pub fn to_json(quorum: &Quorum) -> Value {
-    let known = |number: i64| (number >= 0).then_some(number);
-    let end = quorum.current_voters.iter().map(|voter| voter.log_end_offset).max().unwrap_or(0);
-    let row = |replica: &ReplicaState, role: &str| {
-        json!({
-            "id": replica.replica_id,
-            "role": role,
-            "logEndOffset": replica.log_end_offset.to_string(),
-            "lag": end.saturating_sub(replica.log_end_offset.max(0)).max(0),
-            "lastFetchMs": known(replica.last_fetch_timestamp),
-            "lastCaughtUpMs": known(replica.last_caught_up_timestamp),
-        })
-    };
-    let role =
-        |voter: &ReplicaState| if voter.replica_id == quorum.leader_id { "leader" } else { "follower" };
-    let voters = quorum.current_voters.iter().map(|voter| row(voter, role(voter)));
-    let mut replicas: Vec<Value> =
-        voters.chain(quorum.observers.iter().map(|observer| row(observer, "observer"))).collect();
-    replicas.sort_by_key(|replica| (replica["role"] == "observer", replica["id"].as_i64()));
-    json!({
-        "leaderId": known(quorum.leader_id.into()),
-        "leaderEpoch": quorum.leader_epoch,
-        "highWatermark": quorum.high_watermark.to_string(),
-        "replicas": replicas,
     })
 }

@@ -8,7 +8,6 @@ use super::brokers::{Registry, address};
 use crate::cluster::Cluster;
 use client::{Connection, Error, Security};
 use protocol::client::api_versions::ApiVersionsRequest;
-use serde_json::Value;
 use std::collections::BTreeMap;
 use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
@@ -89,25 +88,6 @@ fn identify_controller(address: &str, security: &Security) -> Option<Software> {
         connection = connect(&Security::default());
     }
     identify(&mut connection.ok()?).ok()
-}
-
-/// Adds `software` and `corelogVersion` to the brokers and the quorum's replicas in a cluster's status.
-pub fn add_to_status(status: &mut Value, nodes: &ByNode) {
-    for list in ["/brokers", "/quorum/replicas"] {
-        let rows = status.pointer_mut(list).and_then(Value::as_array_mut);
-        rows.into_iter().flatten().for_each(|row| add_to_node(row, nodes));
-    }
-}
-
-/// The same for one object with an `id`.
-pub fn add_to_node(row: &mut Value, nodes: &ByNode) {
-    let (name, version) = match row["id"].as_i64().and_then(|id| nodes.get(&id.try_into().ok()?)) {
-        Some(Software::Corelog(version)) => (Some("corelog"), Some(version.as_str())),
-        Some(Software::Kafka) => (Some("kafka"), None),
-        None => (None, None),
-    };
-    row["software"] = name.into();
-    row["corelogVersion"] = version.into();
 }
 
 impl std::fmt::Display for Software {

@@ -6,10 +6,11 @@
 use super::balancing::Balancing;
 use super::broker_configs::{BrokerConfigs, Throttle};
 use super::brokers::{self, Broker, LogDir, Registry, State};
-use super::partitions::{Degraded, sample};
+use super::partitions::Degraded;
 use super::problems::{self, Problem};
 use super::quorum::{self, Quorum};
-use super::software::{self, ByNode, Queries};
+use super::report::Sample;
+use super::software::{ByNode, Queries};
 use crate::admin::offsets::PartitionName;
 use crate::admin::replicas::describe_log_dirs_with;
 use crate::admin::topics::Reassignment;
@@ -19,7 +20,6 @@ use crate::strays::{self, Listing, Stray};
 use protocol::ErrorCode;
 use protocol::client::describe_log_dirs::DescribeLogDirsResponse;
 use protocol::enums::AclOperation;
-use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::thread::JoinHandle;
 
@@ -41,7 +41,7 @@ pub struct Status {
     /// The checks that could not run, each with the reason.
     pub unknown: BTreeSet<String>,
     /// Of the offline, under-min-ISR and under-replicated partitions.
-    samples: [Value; 3],
+    pub(super) samples: [Sample; 3],
 }
 
 /// A reassignment in flight.
@@ -114,7 +114,8 @@ impl Status {
             topic_count: topics.len(),
             partition_count: topics.iter().map(|topic| topic.partitions.len()).sum(),
             problems,
-            samples: [&degraded.offline, &degraded.under_min_isr, &degraded.under_replicated].map(sample),
+            samples: [&degraded.offline, &degraded.under_min_isr, &degraded.under_replicated]
+                .map(Sample::new),
             ..status
         })
     }
@@ -124,31 +125,6 @@ impl Status {
         let all =
             self.brokers.iter().flat_map(|(&id, it)| it.configs.throttles.iter().map(move |it| (id, it)));
         all.filter(|(_, throttle)| throttle.is_own)
-    }
-
-    #[must_use]
-    pub fn to_json(&self) -> Value {
-        let throttle = |(id, it): (i32, &Throttle)| json!({"broker": id, "key": it.key, "rate": it.rate});
-        let [offline, under_min_isr, under_replicated] = &self.samples;
-        let strays = |(id, found): (&i32, &Vec<Stray>)| json!({"broker": id, "count": found.len(), "sizeBytes": strays::size_bytes(found)});
-        let mut json = json!({
-            "clusterId": self.cluster_id,
-            "problems": self.problems.iter().map(Problem::to_json).collect::<Value>(),
-            "unknown": self.unknown,
-            "brokers": self.brokers.iter().map(|(id, broker)| broker.to_json(*id)).collect::<Value>(),
-            "quorum": self.quorum.as_ref().map(quorum::to_json),
-            "topicCount": self.topic_count,
-            "partitionCount": self.partition_count,
-            "offline": offline,
-            "underMinIsr": under_min_isr,
-            "underReplicated": under_replicated,
-            "moves": self.moves.iter().map(|(name, moving)| moving.to_json(name)).collect::<Value>(),
-            "balancing": self.balancing.as_ref().map(Balancing::to_json),
-            "brokerThrottles": self.broker_throttles().map(throttle).collect::<Value>(),
-            "strays": self.strays.iter().map(strays).collect::<Value>(),
-        });
-        software::add_to_status(&mut json, &self.software);
-        json
     }
 
     fn load_reassignments(&mut self, cluster: &mut Cluster) -> BTreeMap<PartitionName, Reassignment> {
@@ -208,18 +184,6 @@ impl Move {
             self.copied_bytes = self.copied_bytes.saturating_add(size_bytes);
         }
     }
-
-    fn to_json(&self, (topic, partition): &PartitionName) -> Value {
-        json!({
-            "topic": topic,
-            "partition": partition,
-            "replicas": self.reassignment.replicas,
-            "adding": self.reassignment.adding,
-            "removing": self.reassignment.removing,
-            "copiedBytes": self.copied_bytes,
-            "totalBytes": self.total_bytes(),
-        })
-    }
 }
 
 fn query_brokers(
@@ -245,6 +209,7 @@ fn query_brokers(
 mod tests {
     use super::*;
     use crate::cluster::Partition;
+    use crate::health::report;
     use crate::health::software::Software;
     use protocol::client::describe_cluster::DescribeClusterBroker;
     use protocol::client::describe_log_dirs::DescribeLogDirsResult;
@@ -323,10 +288,14 @@ mod tests {
             balancing: Some(balancing),
             strays: [(1, Vec::new())].into(),
             unknown: ["why".into()].into(),
-            samples: [&vec![("t", &partition)], &Vec::new(), &vec![("u", &partition)]].map(sample),
+            samples: [&vec![("t", &partition)], &Vec::new(), &vec![("u", &partition)]].map(Sample::new),
         };
-        let empty = Status { samples: [&Vec::new(); 3].map(sample), ..Status::default() };
-        let both = serde_json::json!([empty.to_json(), status.to_json()]);
+        let empty = Status { samples: [&Vec::new(); 3].map(Sample::new), ..Status::default() };
+        let mut both = serde_json::json!([&empty, &status].map(|it| report::Status::new(it, "healthy")));
+        // The command chooses this value.
+        for one in both.as_array_mut().unwrap() {
+            assert_eq!(one.as_object_mut().unwrap().remove("health").unwrap(), "healthy");
+        }
         expect_test::expect_file!["status.json"].assert_eq(&format!("{both:#}\n"));
     }
 

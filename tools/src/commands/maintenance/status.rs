@@ -9,6 +9,7 @@ use kafka_client::health::balancing::{Balancing, Run};
 use kafka_client::health::brokers::{Broker, LogDir, address};
 use kafka_client::health::problems::Severity;
 use kafka_client::health::quorum::Quorum;
+use kafka_client::health::report;
 use kafka_client::health::status::Status;
 use kafka_client::strays;
 use protocol::ErrorCode;
@@ -41,8 +42,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         Some(Severity::Critical) => ("critical", 3),
     };
     if options.has("json") {
-        let mut json = status.to_json();
-        json["health"] = health.into();
+        let json = serde_json::json!(report::Status::new(&status, health));
         writeln!(streams.out, "{json:#}")?;
         return Ok(code);
     }
