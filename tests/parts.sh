@@ -471,7 +471,7 @@ long_part() {
       python=$(tests/compat/peer/clients python) && tests/compat/peer/kafka fetch &&
         unshare -Urn sh -c 'ip link set lo up && exec "$@"' sh "${python#PY=}" tests/services/keycloak "$BINARY";;
     services:apicurio)
-      need python3 java javac mvn ip apicurio
+      need python3 java javac mvn apicurio
       local python
       python=$(tests/compat/peer/clients serializers) && tests/compat/peer/kafka fetch &&
         unshare -Urn sh -c 'ip link set lo up && exec "$@"' sh "$python" tests/services/apicurio "$BINARY";;
