@@ -31,6 +31,8 @@ pub(super) const SERVER: &[Key] = &[
     int("compression.lz4.level", "9").between(1.0, 17.0).cluster_wide(),
     int("compression.zstd.level", "3").between(-131072.0, 22.0).cluster_wide(),
     int("max.incremental.fetch.session.cache.slots", "1000").at_least(0),
+    // Of Kafka 4.4.1. It is described only if it is set, so that DescribeConfigs lists the keys of 4.4.0.
+    int("max.partitions.per.fetch.session", "10000").at_least(1).internal(),
     int("fetch.max.bytes", "57671680").at_least(1024),
     int("max.request.partition.size.limit", "2000").at_least(1),
     boolean("unstable.api.versions.enable", "false").internal(),
