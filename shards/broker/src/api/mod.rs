@@ -39,6 +39,7 @@ mod share_state;
 pub mod table;
 pub mod telemetry;
 pub mod transactions;
+mod unknown_partitions;
 pub mod unsupported;
 pub mod waiting;
 mod write_txn_markers;

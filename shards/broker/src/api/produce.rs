@@ -127,6 +127,17 @@ fn plan(
                 false => partition_error(known, cx.head.version, partition.index, &request, admin),
             };
             if let Some(code) = partition_error {
+                if let ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId = code {
+                    let index = PartitionIndex(partition.index);
+                    let records = partition.records.unwrap_or_default();
+                    cx.waiting.unknown_partitions.on_rejected(
+                        cx.now.mono,
+                        &name,
+                        topic.topic_id,
+                        index,
+                        records,
+                    );
+                }
                 gather.fill(entry, error_response(code, None));
                 continue;
             }

@@ -374,6 +374,9 @@ impl Requests {
 
     /// Applies a metadata delta, after the partitions have applied it.
     pub fn publish(&mut self, turn: &mut Turn<'_>, delta: &Delta) {
+        if !delta.topics.is_empty() {
+            self.shared.waiting.unknown_partitions.on_topics_changed(turn.now.mono, turn.node);
+        }
         if !delta.topics.is_empty() || !delta.brokers.is_empty() {
             self.shared.fetch_sessions.sweep_soon(turn.now.mono);
         }

@@ -19,6 +19,7 @@ use crate::api::produce;
 use crate::api::read_only::{self, ReadOnlyQueue};
 use crate::api::share::ShareWait;
 use crate::api::telemetry;
+use crate::api::unknown_partitions::UnknownPartitions;
 use crate::api::{Cx, Outcome, fetch, forward, init_producer_id};
 use crate::messages::coordinator::{CheckedCommit, DecodedGroups};
 use crate::messages::fetch_session::FetchSession;
@@ -260,6 +261,8 @@ pub struct Waiting {
     pub has_throttled: bool,
     /// The fetches that resume at the end of this pass, unless they complete before.
     pub woken_fetches: VecDeque<RequestRef>,
+    /// The rejected batches whose partitions may be about to appear.
+    pub(super) unknown_partitions: UnknownPartitions,
     absent_size: usize,
     /// The bytes that large fetches use, and their limit. Consumers get half of it, which leaves the rest to
     /// followers.
@@ -284,6 +287,7 @@ impl Waiting {
             read_only: ReadOnlyQueue::default(),
             has_throttled: false,
             woken_fetches: VecDeque::new(),
+            unknown_partitions: UnknownPartitions::default(),
             absent_size: 0,
             fetches_size: 0,
             fetches_size_max: allowed as usize / usize::from(shards.max(1)),
