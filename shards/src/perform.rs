@@ -78,6 +78,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 }
             }
             Effect::Drain { conn } => self.sockets.notify_drained(conn),
+            Effect::Flush { conn } => self.sockets.notify_flushed(conn, &mut self.events),
             Effect::LimitFrames { conn, size_max } => self.sockets.limit_frames(conn, size_max),
             Effect::SetFollower { conn, is_follower } => {
                 if let Some(account) = self.sockets.account(conn) {

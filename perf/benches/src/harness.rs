@@ -225,7 +225,7 @@ impl Harness {
                 self.counts.jobs += 1;
                 self.events.push(Event::Job(job(&StdDisk, &mut Scratch::new())));
             }
-            Effect::Drain { conn } => self.events.push(Event::Drained { conn }),
+            Effect::Drain { conn } | Effect::Flush { conn } => self.events.push(Event::Drained { conn }),
             Effect::Close { conn } => panic!("connection {conn:?} is closed"),
             Effect::Fatal(reason) => panic!("{reason}"),
             _ => {}

@@ -113,8 +113,9 @@ pub struct Conn {
     pub is_deferred: bool,
     /// The send backlog is too large, so reading pauses until it drains.
     pub is_backpressured: bool,
-    /// The state machine has requested a `Drained` event.
+    /// The state machine has requested a `Drained` event for when the output is nearly empty, or empty.
     pub notify_drained: bool,
+    pub notify_flushed: bool,
     /// The end of the input stream has been read.
     pub finished: bool,
     /// The connection closes once its output is flushed.
@@ -165,6 +166,7 @@ impl Conn {
             is_deferred: false,
             is_backpressured: false,
             notify_drained: false,
+            notify_flushed: false,
             finished: false,
             closing: false,
             to_read: false,

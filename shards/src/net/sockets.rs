@@ -464,6 +464,16 @@ impl Sockets {
         }
     }
 
+    /// Emits `Drained` once the socket has taken all of the connection's output.
+    pub fn notify_flushed(&mut self, id: ConnId, events: &mut Vec<Event>) {
+        let Some(conn) = self.table.get(id) else { return };
+        if conn.backlog().1 == 0 {
+            events.push(Event::Drained { conn: id });
+        } else {
+            conn.notify_flushed = true;
+        }
+    }
+
     /// The number of `Drained` events that wait for [`Self::emit_drained`].
     pub fn drained_count(&self) -> usize {
         self.drained.len()
@@ -574,8 +584,9 @@ impl Sockets {
         self.timing.on_flushed(conn);
         conn.input.adapt_share(outcome == Flushed::All);
         let is_drained = is_drained(conn);
-        if conn.notify_drained && is_drained {
+        if (conn.notify_drained && is_drained) || (conn.notify_flushed && conn.backlog().1 == 0) {
             conn.notify_drained = false;
+            conn.notify_flushed = false;
             events.push(Event::Drained { conn: id });
         }
         if conn.is_backpressured && is_drained {

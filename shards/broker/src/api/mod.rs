@@ -95,7 +95,7 @@ pub struct Cx<'a> {
     pub trace: &'a mut Trace,
     /// The count of this request's batches that jobs are validating.
     pub validating: u32,
-    /// Set by a Produce that the later ones of its connection must wait for.
+    /// Set by a Produce whose response must be in the socket before its connection's next request starts.
     pub is_exclusive: bool,
 }
 

@@ -4,6 +4,9 @@
 //! a job, and sent to the owning shard with its parsed header. The response waits for all partitions.
 //! `acks=0` gets no response; if any partition fails, the connection is closed so that the producer notices.
 //!
+//! A request with a batch that has no producer id is *exclusive*, unless it has `acks=0`: the next request of
+//! its connection starts only after its response is in the socket.
+//!
 //! If a partition is repeated, only its last batch is appended. Repeated partitions and topics get one entry
 //! in the response. Null records, for which Kafka never responds, get INVALID_RECORD.
 //!
@@ -67,10 +70,9 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         cx.scratch.produce = planned;
         return Outcome::MALFORMED;
     }
-    // A single broker has no followers, which spares it the lookups.
-    cx.is_exclusive |= gather.acks == -1
-        && cx.node.image.brokers.len() > 1
-        && is_unsafe_to_pipeline(cx.node, &body, &planned);
+    cx.is_exclusive |= !cx.node.identity.shared.kafka_followers.is_unused()
+        && gather.acks == -1
+        && has_kafka_follower(cx.node, &planned);
     dispatch(cx, body, &mut gather, &planned);
     cx.scratch.produce = planned;
     cx.wait_for(gather)
@@ -146,9 +148,8 @@ fn plan(
                 gather.fill(entry, error_response(ErrorCode::InvalidRecord, None));
                 continue;
             };
-            // If the sync stalls or fails, every batch that waits for it is retried and stored twice.
-            cx.is_exclusive |=
-                known.config.flush_messages < i64::MAX && request.acks != 0 && lacks_producer_id(records);
+            // If its response is lost, the retry is stored twice.
+            cx.is_exclusive |= lacks_producer_id(records) && request.acks != 0;
             planned.push(PlannedBatch {
                 entry,
                 key: PartitionKey { topic: known.id, partition: PartitionIndex(partition.index) },
@@ -191,21 +192,18 @@ fn with_partitions(
     Arc::new(Transactional { id: transaction.id.clone(), version: transaction.version, partitions })
 }
 
-/// Whether a successor of the leader may have a batch, and not recognise its retry. No broker can without a
-/// producer id. Kafka remembers only a producer's last five batches, and those that the producer sends to
-/// it before the retries displace the pipelined ones.
+/// Whether Kafka may succeed this leader. It remembers only an idempotent producer's last five batches, and
+/// those that the producer sends to it before the retries would displace the pipelined ones.
 #[inline(never)]
-fn is_unsafe_to_pipeline(node: &Node, body: &[u8], planned: &[PlannedBatch]) -> bool {
-    let replicas = |key: PartitionKey| {
-        node.image.partition(key.topic, key.partition).map_or(&[][..], |it| &it.replicas[..])
-    };
-    let kafka = &node.identity.shared.kafka_followers;
-    planned.iter().any(|it| lacks_producer_id(&body[it.at..it.at + it.len]) && replicas(it.key).len() > 1)
-        || (!kafka.is_unused() && planned.iter().any(|batch| kafka.contains_any(replicas(batch.key))))
+fn has_kafka_follower(node: &Node, planned: &[PlannedBatch]) -> bool {
+    let mut partitions = planned.iter().filter_map(|it| node.image.partition(it.key.topic, it.key.partition));
+    partitions.any(|partition| node.identity.shared.kafka_followers.contains_any(&partition.replicas))
 }
 
+/// Reads only the sign of the producer id, since the batch is validated later.
 fn lacks_producer_id(records: &[u8]) -> bool {
-    BatchView::parse(records).is_ok_and(|batch| batch.producer_id().0 < 0)
+    const PRODUCER_ID_AT: usize = 43;
+    records.get(PRODUCER_ID_AT).is_some_and(|byte| byte.cast_signed() < 0)
 }
 
 /// Whether the first batch is complete and transactional.

@@ -5,8 +5,8 @@
 //! - Responses are sent in request order.
 //! - A Produce may start while earlier Produces are in flight. Any other request waits until all earlier ones
 //!   are complete.
-//! - No request starts behind a Produce whose retry would be a duplicate while it waits for followers or a
-//!   sync. A lost response then duplicates one request, as on Kafka, and not all that were written.
+//! - No request starts after an *exclusive* Produce, such as one whose retry would be a duplicate, until its
+//!   response is in the socket. A crash or a timeout then duplicates one request, as on Kafka.
 //! - No request starts while a job validates a batch of the connection.
 //! - A throttled connection is muted until its throttle time has passed (KIP-219). Frames that have already
 //!   arrived still start and extend that time, since queuing them would hold memory that other clients need.
@@ -19,11 +19,11 @@
 //!   closes.
 //! - Produces that arrived before a disconnect are still executed, and their responses are dropped. Not so if
 //!   the watchdog has closed the connection, since its client has long gone on elsewhere, or if they are
-//!   queued behind such a Produce, since its client retries them.
+//!   queued behind an exclusive one, since its client retries them.
 //! - A queued frame holds its whole receive buffer. So reading pauses as soon as one frame is queued after a
-//!   pending request, or many after pipelined Produces. While many connections wait for followers without
-//!   idempotence, further ones do not read even that frame. A follower's pipelined fetches are read on, since
-//!   each acknowledges records when it arrives (`api/fetch/pipeline.rs`).
+//!   pending request, or many after pipelined Produces. While many connections have an exclusive Produce in
+//!   flight, further ones do not read even that frame. A follower's pipelined fetches are read on, since each
+//!   acknowledges records when it arrives (`api/fetch/pipeline.rs`).
 //!
 //! This module only distinguishes Produce from other APIs. A response that is ready out of order is buffered.
 //! A connection is removed once the event loop has closed it and all its started requests are complete.
@@ -50,7 +50,8 @@ use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{ConnId, ListenerId, RequestRef};
 use crate::messages::window::{FETCHES_COUNT_MAX, Window};
-use crate::timing::trace::{ConnectionTiming, Trace};
+use crate::node::Node;
+use crate::timing::trace::{ConnectionTiming, Trace, TurnEnd};
 
 /// The most Produces in flight per connection; later ones are queued. Kafka handles one at a time, so a
 /// client never needs more than its own `max.in.flight`, which is usually 5.
@@ -89,6 +90,8 @@ struct Connection {
     first_sequence: u32,
     /// Response bytes queued since the last `Drained` event. File ranges use no memory and do not count.
     unsent: usize,
+    /// The last started request is an exclusive Produce, whose response may not be in the socket yet.
+    must_flush: bool,
     /// Reading is paused, so that the requests in flight complete and the connection can move.
     is_leaving: bool,
     /// `first_sequence` when the connections were last ranked by activity.
@@ -120,7 +123,7 @@ enum Gate {
     /// Jobs are validating this many batches of the last Produce, which later requests must not overtake. An
     /// authentication job counts as one.
     Validating(u32),
-    /// Too many response bytes are unsent, and `Effect::Drain` is in flight.
+    /// Responses are unsent, and `Effect::Drain` or `Effect::Flush` is in flight.
     Draining,
 }
 
@@ -166,6 +169,8 @@ pub struct Connections {
     auth_deadlines: BinaryHeap<Reverse<(Mono, ConnId)>>,
     /// The Produces in flight that have `reads_ahead` set.
     reading_ahead_count: usize,
+    /// The connections whose exclusive Produce has completed in this turn, with no frame queued.
+    flushing: Vec<ConnId>,
     /// SASL jobs that have not completed.
     sasl_jobs_counts: Map<ListenerId, u32>,
     /// The broker shuts down.
@@ -185,6 +190,7 @@ impl Connections {
             started: VecDeque::new(),
             first_sequence: 0,
             unsent: 0,
+            must_flush: false,
             is_leaving: false,
             ranked_sequence: 0,
             timing: ConnectionTiming::default(),
@@ -272,6 +278,8 @@ impl Connections {
     pub fn on_closed(&mut self, conn: ConnId) -> Option<RequestRef> {
         let connection = self.connections.get_mut(&conn)?;
         connection.state = State::Closed;
+        let is_cut = connection.client.usage.as_ref().is_some_and(|usage| usage.is_cut());
+        let are_retried = is_cut || connection.must_flush;
         connection.on_drained();
         let mut abandoned = None;
         if connection.started.front().is_some_and(|request| !request.is_produce) {
@@ -280,8 +288,6 @@ impl Connections {
             connection.started.clear();
             connection.waiting.clear();
         }
-        let is_cut = connection.client.usage.as_ref().is_some_and(|usage| usage.is_cut());
-        let are_retried = is_cut || connection.started.back().is_some_and(|last| last.is_exclusive);
         let produces =
             connection.waiting.iter().take_while(|(frame, _)| !are_retried && is_produce(frame)).count();
         connection.waiting.truncate(produces);
@@ -291,11 +297,15 @@ impl Connections {
         abandoned
     }
 
-    /// Blocks further requests until the Produce that has just started has its response.
+    /// Blocks further requests until the Produce that has just started has its response in the socket.
     pub fn make_exclusive(&mut self, conn: ConnId, effects: &mut Effects) {
         let Some(connection) = self.connections.get_mut(&conn) else { return };
         let Some(last) = connection.started.back_mut() else { return };
         last.is_exclusive = true;
+        if connection.state == State::Closed {
+            return connection.waiting.clear();
+        }
+        connection.must_flush = true;
         last.reads_ahead = self.reading_ahead_count < READING_AHEAD_COUNT_MAX;
         if last.reads_ahead {
             self.reading_ahead_count += 1;
@@ -349,10 +359,25 @@ impl Connections {
         connection.maybe_read(conn, effects);
     }
 
-    /// The connection's send queue is nearly empty.
+    /// Completes `Effect::Drain` or `Effect::Flush`.
     pub fn on_drained(&mut self, conn: ConnId) {
         if let Some(connection) = self.connections.get_mut(&conn) {
             connection.on_drained();
+        }
+    }
+
+    /// Ends a turn, after the event loop has sent what the sockets take. A connection without a backlog needs
+    /// no `Effect::Flush`, which spares a producer with one request in flight a pass for each.
+    #[inline(always)]
+    pub fn on_turn_end(&mut self, node: &mut Node, turn: &TurnEnd<'_>, effects: &mut Effects) {
+        self.time_responses(node, turn, effects);
+        while let Some(conn) = self.flushing.pop() {
+            if let Some(connection) = self.connections.get_mut(&conn)
+                && connection.started.is_empty()
+                && connection.timing.backlog_size == 0
+            {
+                connection.must_flush = false;
+            }
         }
     }
 
@@ -426,6 +451,7 @@ impl Connections {
         if let Started { is_produce: true, is_exclusive: true, reads_ahead, .. } = connection.started[index] {
             self.reading_ahead_count -= usize::from(reads_ahead);
             if connection.waiting.is_empty() {
+                self.flushing.push(conn);
                 connection.maybe_read(conn, effects);
             }
         }
@@ -587,10 +613,10 @@ impl Connection {
             return false;
         }
         let is_pass_full = || effects.bytes.len() > PASS_SIZE_MAX && !self.client.is_follower;
-        if self.unsent > UNSENT_SIZE_MAX || (!is_produce && is_pass_full()) {
+        if self.must_flush || self.unsent > UNSENT_SIZE_MAX || (!is_produce && is_pass_full()) {
             self.gate = Gate::Draining;
             self.pause(conn, effects);
-            effects.push(Effect::Drain { conn });
+            effects.push(if self.must_flush { Effect::Flush { conn } } else { Effect::Drain { conn } });
             return false;
         }
         true
@@ -690,6 +716,7 @@ impl Connection {
 
     fn on_drained(&mut self) {
         self.unsent = 0;
+        self.must_flush = false;
         if self.gate == Gate::Draining {
             self.gate = Gate::Open;
         }

@@ -58,6 +58,7 @@ impl Connections {
             muted_until: connection.muted_until,
             next_sequence: connection.first_sequence,
             unsent: connection.unsent,
+            must_flush: connection.must_flush,
         }))
     }
 
@@ -70,7 +71,8 @@ impl Connections {
     }
 
     pub(crate) fn adopt(&mut self, now: Mono, conn: ConnId, state: ConnectionState, effects: &mut Effects) {
-        let ConnectionState { mut client, sasl, is_read, muted_until, next_sequence, unsent } = state;
+        let ConnectionState { mut client, sasl, is_read, muted_until, next_sequence, unsent, must_flush } =
+            state;
         // These grants were cached from the other shard's image.
         client.writable_topics.clear();
         client.affinity.on_moved(now);
@@ -82,6 +84,7 @@ impl Connections {
         connection.first_sequence = next_sequence;
         connection.ranked_sequence = next_sequence;
         connection.unsent = unsent;
+        connection.must_flush = must_flush;
         connection.maybe_read(conn, effects);
     }
 

@@ -77,6 +77,7 @@ fn few_connections_read_ahead_while_their_exclusive_produces_wait() {
         assert_eq!(read_count(&connections), READING_AHEAD_COUNT_MAX);
         for request in requests {
             reply(&mut connections, request, b"a", &mut effects);
+            connections.on_drained(request.conn);
         }
         assert_eq!(read_count(&connections), all.len());
     }
@@ -85,6 +86,20 @@ fn few_connections_read_ahead_while_their_exclusive_produces_wait() {
     connections.validating(CONN, 1);
     assert!(connections.start(Mono(0), CONN, Some(produce()), &mut effects).is_none());
     assert!(!connections.is_read(CONN), "one frame is queued, also while a job validates");
+}
+
+#[test]
+fn closed_connection_starts_no_produce_after_an_exclusive_one() {
+    let mut connections = connections();
+    let mut effects = Effects::default();
+    for _ in 0..3 {
+        connections.on_frame(Mono(0), CONN, produce(), &mut effects);
+    }
+    connections.on_closed(CONN);
+    let request = connections.start_next(Mono(0), CONN, &mut effects).expect("it has arrived").request;
+    connections.make_exclusive(CONN, &mut effects);
+    assert!(!reply(&mut connections, request, b"a", &mut effects));
+    assert!(connections.is_empty());
 }
 
 #[test]

@@ -189,7 +189,7 @@ impl Connections {
 
     /// Times the requests whose responses the loop has sent.
     #[inline(always)]
-    pub fn on_turn_end(&mut self, node: &mut Node, turn: &TurnEnd<'_>, effects: &mut Effects) {
+    pub(super) fn time_responses(&mut self, node: &mut Node, turn: &TurnEnd<'_>, effects: &mut Effects) {
         node.metrics.latency.record_turn(turn.now.wall, Span::new(turn.began, turn.now.mono).ns());
         let timing = &self.timing;
         if timing.backlogged_count > 0 || !turn.backlogs.is_empty() || !timing.departed.is_empty() {

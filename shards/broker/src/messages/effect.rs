@@ -100,6 +100,11 @@ pub enum Effect {
     Drain {
         conn: ConnId,
     },
+    /// Waits until the socket has taken all of the connection's queued bytes; completes with `Drained` or
+    /// `Closed`.
+    Flush {
+        conn: ConnId,
+    },
     /// Writes the buffers contiguously at `position`; completes with `Appended`. A partial write is reported
     /// as a failure.
     Append {

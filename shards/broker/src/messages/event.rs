@@ -46,7 +46,7 @@ pub enum Event {
     InputClosed { conn: ConnId },
     /// Either side closed the connection. The last event with this id.
     Closed { conn: ConnId },
-    /// Completes `Effect::Drain`.
+    /// Completes `Effect::Drain` or `Effect::Flush`.
     Drained { conn: ConnId },
     /// Completes `Effect::Append`. The emptied list is returned for reuse.
     Appended { token: Token, result: IoResult<()>, buffers: Vec<Bytes> },

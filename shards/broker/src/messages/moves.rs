@@ -34,6 +34,7 @@ pub(crate) struct ConnectionState {
     pub muted_until: Mono,
     pub next_sequence: u32,
     pub unsent: usize,
+    pub must_flush: bool,
 }
 
 /// A SASL session that expires (KIP-368).

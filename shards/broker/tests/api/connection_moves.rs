@@ -41,6 +41,12 @@ pub fn send(rig: &mut Rig, conn: ConnRef, partition: i32) -> Sent<ProduceRespons
     rig.send_over(conn, 9, &request)
 }
 
+/// Sends idempotent Produces to partition 0, without waiting for their responses.
+fn pipeline(rig: &mut Rig, conn: ConnRef, count: usize) -> Vec<Sent<ProduceResponse<'static>>> {
+    let request = |sequence| crate::produce_order::request(1, &[(0, Some(sequence))]);
+    (0..).take(count).map(|sequence| rig.send_over(conn, 9, &request(sequence))).collect()
+}
+
 fn offset(rig: &mut Rig, sent: Sent<ProduceResponse<'static>>) -> Option<i64> {
     rig.take_response(sent).map(|response| response.responses[0].partition_responses[0].base_offset)
 }
@@ -92,8 +98,18 @@ fn a_connection_moves_only_to_a_shard_with_two_thirds_of_its_requests() {
 fn a_pipelining_producer_moves_when_its_requests_in_flight_are_complete_and_keeps_its_order() {
     let (mut rig, conn) = node(&[]);
     rig.hold().appends = true;
-    let sent: Vec<_> = (0..3 * WINDOW).map(|_| send(&mut rig, conn, 0)).collect();
+    let sent = pipeline(&mut rig, conn, 3 * WINDOW);
     assert_eq!(rig.core_of(conn), owner(&rig, 1));
+    rig.release();
+    assert_eq!(rig.core_of(conn), owner(&rig, 0));
+    assert!(sent.into_iter().map(|sent| offset(&mut rig, sent)).eq((0..3 * WINDOW as i64).map(Some)));
+}
+
+#[test]
+fn a_producer_without_idempotence_moves_with_queued_requests_and_keeps_its_order() {
+    let (mut rig, conn) = node(&[]);
+    rig.hold().appends = true;
+    let sent: Vec<_> = (0..3 * WINDOW).map(|_| send(&mut rig, conn, 0)).collect();
     rig.release();
     assert_eq!(rig.core_of(conn), owner(&rig, 0));
     assert!(sent.into_iter().map(|sent| offset(&mut rig, sent)).eq((0..3 * WINDOW as i64).map(Some)));
@@ -103,8 +119,7 @@ fn a_pipelining_producer_moves_when_its_requests_in_flight_are_complete_and_keep
 fn a_move_is_cancelled_by_slow_requests_and_the_connection_is_unmuted() {
     let (mut rig, conn) = node(&[]);
     rig.hold().appends = true;
-    (0..WINDOW).for_each(|_| _ = send(&mut rig, conn, 0));
-    let last = send(&mut rig, conn, 0);
+    let last = pipeline(&mut rig, conn, WINDOW + 1)[WINDOW];
     rig.pass(3_000);
     rig.release();
     assert_eq!((rig.core_of(conn), offset(&mut rig, last)), (owner(&rig, 1), Some(WINDOW as i64)));
@@ -117,7 +132,7 @@ fn a_connection_move_times_out_on_an_idle_shard() {
     // out.
     rig.pass(137);
     rig.hold().appends = true;
-    (0..=WINDOW).for_each(|_| _ = send(&mut rig, conn, 0));
+    pipeline(&mut rig, conn, WINDOW + 1);
     rig.pass(1_998);
     let messages_count = rig.seen().messages_count;
     rig.pass(4);

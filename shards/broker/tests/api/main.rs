@@ -35,6 +35,7 @@ mod partition_deletion;
 mod placement;
 mod placement_across_restarts;
 mod power_loss;
+mod produce_order;
 mod producers;
 mod quotas;
 mod remote_reads;

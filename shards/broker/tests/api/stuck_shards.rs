@@ -125,7 +125,8 @@ fn produces_for_a_shard_that_stays_stuck_expire_only_if_their_client_has_left() 
     rig.hang_up(given_up);
     let first = send(&mut rig, conn, 0);
     rig.pass(120_000);
-    let second = send(&mut rig, conn, 0);
+    let other = rig.connect(owner(&rig, 1), PLAIN);
+    let second = send(&mut rig, other, 0);
     set_stuck(&mut rig, false);
     assert_eq!([first, second].map(|sent| outcome(&mut rig, sent)), [Some((0, 0)), Some((0, 1))]);
 }

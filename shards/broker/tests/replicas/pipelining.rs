@@ -112,7 +112,7 @@ fn a_follower_gets_one_unacknowledged_produce_of_a_connection_without_idempotenc
     assert_eq!(responses(&mut pair.one, &sent), "0@0 0@1 0@2 0@3");
 }
 
-/// The second has started when sending the first response fails.
+/// Sending the first response fails, so the second does not start.
 #[test]
 fn queued_produces_without_idempotence_are_dropped_once_a_disconnect_is_noticed() {
     let mut pair = behind_a_paused_follower();
@@ -120,12 +120,12 @@ fn queued_produces_without_idempotence_are_dropped_once_a_disconnect_is_noticed(
     pair.one.hang_up(sent[0]);
     pair.apply(&[isr(&[1, 2])]);
     pair.pass(300);
-    assert_eq!(batches_count(&pair.one), 2);
+    assert_eq!(batches_count(&pair.one), 1);
 }
 
 /// The first Produce of each connection waits for a follower or for its write.
 #[test]
-fn produces_are_pipelined_with_idempotence_or_acks_1_or_one_replica() {
+fn produces_are_not_pipelined_without_idempotence_even_with_acks_1_or_one_replica() {
     let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 1);
     pipeline(&mut rig, 4, 30_000);
     assert_eq!(batches_count(&rig), 4);
@@ -138,7 +138,7 @@ fn produces_are_pipelined_with_idempotence_or_acks_1_or_one_replica() {
         let other = send(&mut rig, 0, 1, BatchBuilder::new(Offset(0)), &["v"]);
         assert_eq!(responses(&mut rig, &sent), "", "acks={acks}");
         rig.release();
-        assert_eq!(responses(&mut rig, &[other]), "0@4", "acks={acks}");
+        assert_eq!(responses(&mut rig, &[other]), "0@1", "acks={acks}");
     }
 }
 

@@ -554,6 +554,25 @@ fn connection_that_has_met_the_limit_of_a_pass_resumes_in_order_unless_it_is_clo
 }
 
 #[test]
+fn flush_completes_only_when_the_socket_has_taken_the_last_byte() {
+    let (mut sockets, mut backend, ids, _others) = connected(1);
+    let conn = ids[0].0;
+    let mut events = Vec::new();
+    sockets.notify_flushed(conn, &mut events);
+    assert!(matches!(events.pop(), Some(Event::Drained { .. })), "nothing is queued");
+    sockets.queue_copy(conn, b"response", Mono(0));
+    sockets.notify_flushed(conn, &mut events);
+    sockets.emit_drained(&mut events);
+    sockets.table.get(conn).unwrap().writable = false;
+    sockets.flush(Mono(0), &mut backend, &mut events);
+    assert!(events.is_empty());
+    let writable = Readiness { readable: false, writable: true, hung_up: false, ended: false };
+    sockets.changed(WatchKey(conn.0), writable, &mut backend);
+    sockets.flush(Mono(0), &mut backend, &mut events);
+    assert!(matches!(events[..], [Event::Drained { .. }]));
+}
+
+#[test]
 fn a_connection_is_closed_on_its_new_shard_if_its_listener_closed_during_the_move() {
     let (mut old, mut backend, ids, mut clients) = connected(1);
     let (mut new, ..) = connected(0);

@@ -585,8 +585,10 @@ impl RunningNode {
                     false => self.send_in_order(queue, core, to, SimEvent::Moved(number, moved)),
                 }
             }
-            Effect::Drain { conn } if self.hold.drains => self.held_drains.push((core, conn)),
-            Effect::Drain { conn } => self.drained(queue, core, conn),
+            Effect::Drain { conn } | Effect::Flush { conn } if self.hold.drains => {
+                self.held_drains.push((core, conn));
+            }
+            Effect::Drain { conn } | Effect::Flush { conn } => self.drained(queue, core, conn),
             Effect::SetLink { .. } => self.seen.links_count += 1,
             // Simulated connections carry whole frames.
             Effect::LimitFrames { .. } | Effect::SetFollower { .. } => {}
