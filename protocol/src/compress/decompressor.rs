@@ -114,6 +114,7 @@ pub struct Decompressor<'s, 'p> {
     input: &'p [u8],
     state: State,
     budget: u64,
+    is_strict: bool,
 }
 
 impl<'s, 'p> Decompressor<'s, 'p> {
@@ -128,7 +129,24 @@ impl<'s, 'p> Decompressor<'s, 'p> {
             Codec::Lz4 => State::Lz4(Lz4State::new(magic == 0)),
             Codec::Zstd => State::Zstd(ZstdState::default()),
         };
-        Self { scratch, input: payload, state, budget }
+        Self { scratch, input: payload, state, budget, is_strict: false }
+    }
+
+    /// Also rejects the streams that we can read and consumers cannot. That is for a Produce only, since a
+    /// log may hold such a batch.
+    pub(crate) fn set_strict(&mut self) {
+        self.is_strict = true;
+    }
+
+    /// Appends all remaining output to `out`. On an error, `out` keeps the output so far.
+    pub(crate) fn read_to_end(&mut self, out: &mut Vec<u8>) -> Result<(), DecompressError> {
+        loop {
+            let chunk = self.next_chunk()?;
+            if chunk.is_empty() {
+                return Ok(());
+            }
+            out.extend_from_slice(chunk);
+        }
     }
 
     /// Returns the next chunk. It is empty at the end of the stream and after an error.
@@ -166,10 +184,14 @@ impl<'s, 'p> Decompressor<'s, 'p> {
                 self.input = rest;
                 Ok(())
             }
-            State::Gzip(state) => state.fill(gzip.get_or_insert_default(), &mut self.input, chunk),
+            State::Gzip(state) => {
+                state.fill(gzip.get_or_insert_default(), &mut self.input, self.is_strict, chunk)
+            }
             State::Snappy(state) => state.fill(&mut self.input, self.budget, chunk),
-            State::Lz4(state) => state.fill(&mut self.input, chunk),
-            State::Zstd(state) => state.fill(zstd.get_or_insert_default(), &mut self.input, chunk),
+            State::Lz4(state) => state.fill(&mut self.input, self.is_strict, chunk),
+            State::Zstd(state) => {
+                state.fill(zstd.get_or_insert_default(), &mut self.input, self.is_strict, chunk)
+            }
             State::Ended => Ok(()),
         }
     }

@@ -1,5 +1,8 @@
 //! Gzip members (RFC 1952), read like Java's `GZIPInputStream`: members may be concatenated, and trailing
 //! bytes that begin no member are ignored. Each member's checksum and length are verified.
+//!
+//! Java 25 begins a member at any valid header, and fails if the rest is missing. So does a strict read.
+//! Otherwise, as in older Java, bytes that are too few for a member are ignored.
 
 use flate2::{Crc, Decompress, FlushDecompress, Status};
 
@@ -47,6 +50,7 @@ impl GzipState {
         &mut self,
         inflate: &mut Inflate,
         input: &mut &[u8],
+        is_strict: bool,
         chunk: &mut Chunk,
     ) -> Result<(), DecompressError> {
         let out = chunk.writable(CHUNK_SIZE);
@@ -64,8 +68,8 @@ impl GzipState {
                 self.phase = Phase::Between;
             }
             if self.phase != Phase::InMember {
-                let begins =
-                    (self.phase == Phase::Start || input.len() >= MEMBER_SIZE_MIN) && skip_header(input);
+                let may_begin = self.phase == Phase::Start || is_strict || input.len() >= MEMBER_SIZE_MIN;
+                let begins = may_begin && skip_header(input);
                 match (begins, &self.phase) {
                     (false, Phase::Start) => return Err(DecompressError::Corrupt),
                     (false, _) => break,

@@ -2,10 +2,11 @@
 //! - dependent blocks, a wrong version and set reserved bits are rejected;
 //! - content size and content checksum are skipped; block checksums are verified;
 //! - all bytes after the end mark are ignored, even another frame;
-//! - the header checksum is ignored in message format 0, where old clients computed it over the wrong bytes.
+//! - the header checksum is ignored in message format 0, where old clients computed it over the wrong bytes;
+//! - a strict read rejects a compressed block that has no output, or whose end breaks the format's rules.
 
 use crate::compress::decompressor::{Chunk, take};
-use crate::compress::{DecompressError, lz4_hc};
+use crate::compress::{DecompressError, lz4_end, lz4_hc};
 
 const MAGIC: [u8; 4] = 0x184d_2204u32.to_le_bytes();
 const FLAG_VERSION_1: u8 = 0x40;
@@ -39,7 +40,12 @@ impl Lz4State {
         Self { skip_header_checksum, phase: Phase::Start }
     }
 
-    pub fn fill(&mut self, input: &mut &[u8], chunk: &mut Chunk) -> Result<(), DecompressError> {
+    pub fn fill(
+        &mut self,
+        input: &mut &[u8],
+        is_strict: bool,
+        chunk: &mut Chunk,
+    ) -> Result<(), DecompressError> {
         loop {
             match self.phase {
                 Phase::Start => {
@@ -48,7 +54,9 @@ impl Lz4State {
                     self.phase = Phase::Blocks { flags, block_size_max };
                 }
                 Phase::Blocks { flags, block_size_max } => {
-                    if !block(input, flags, block_size_max, chunk).ok_or(DecompressError::Corrupt)? {
+                    if !block(input, flags, block_size_max, is_strict, chunk)
+                        .ok_or(DecompressError::Corrupt)?
+                    {
                         self.phase = Phase::Ended;
                     } else if !chunk.is_empty() {
                         return Ok(());
@@ -83,7 +91,13 @@ fn header(input: &mut &[u8], skip_checksum: bool) -> Option<(u8, usize)> {
 }
 
 /// Reads one block into `chunk`; false at the end mark.
-fn block(input: &mut &[u8], flags: u8, block_size_max: usize, chunk: &mut Chunk) -> Option<bool> {
+fn block(
+    input: &mut &[u8],
+    flags: u8,
+    block_size_max: usize,
+    is_strict: bool,
+    chunk: &mut Chunk,
+) -> Option<bool> {
     let size = u32::from_le_bytes(take(input, 4)?.try_into().ok()?);
     let stored = size & UNCOMPRESSED_BIT != 0;
     let size = (size & !UNCOMPRESSED_BIT) as usize;
@@ -105,6 +119,10 @@ fn block(input: &mut &[u8], flags: u8, block_size_max: usize, chunk: &mut Chunk)
     } else {
         let writable = chunk.writable(block_size_max.min(size * RATIO_MAX));
         let written = lz4_flex::block::decompress_into(bytes, writable).ok()?;
+        // Java's reader takes a block without output for a byte of data.
+        if is_strict && (written == 0 || !lz4_end::is_valid(bytes, &writable[..written], block_size_max)) {
+            return None;
+        }
         chunk.set_len(written);
     }
     Some(true)

@@ -7,6 +7,7 @@
 mod decompressor;
 mod gzip;
 mod lz4;
+mod lz4_end;
 mod lz4_hc;
 mod snappy;
 mod zstandard;
@@ -128,12 +129,5 @@ pub fn decompress(
     scratch: &mut Scratch,
     out: &mut Vec<u8>,
 ) -> Result<(), DecompressError> {
-    let mut decompressor = Decompressor::new(scratch, codec, magic, payload, budget);
-    loop {
-        let chunk = decompressor.next_chunk()?;
-        if chunk.is_empty() {
-            return Ok(());
-        }
-        out.extend_from_slice(chunk);
-    }
+    Decompressor::new(scratch, codec, magic, payload, budget).read_to_end(out)
 }

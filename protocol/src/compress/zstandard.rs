@@ -36,6 +36,7 @@ impl ZstdState {
         &mut self,
         context: &mut Context,
         input: &mut &[u8],
+        is_strict: bool,
         chunk: &mut Chunk,
     ) -> Result<(), DecompressError> {
         if !self.begun {
@@ -45,6 +46,9 @@ impl ZstdState {
         let out = chunk.writable(CHUNK_SIZE);
         let mut filled = 0;
         while filled < CHUNK_SIZE && (self.in_frame || !input.is_empty()) {
+            if is_strict && !self.in_frame && has_oversized_window(input) {
+                return Err(DecompressError::Corrupt);
+            }
             let mut source = InBuffer::around(input);
             let mut sink = OutBuffer::around(&mut out[filled..]);
             let hint =
@@ -66,6 +70,16 @@ impl ZstdState {
         chunk.set_len(filled);
         Ok(())
     }
+}
+
+/// Whether the frame declares a window above 128 MiB (RFC 8878, 3.1.1.1). The library does not check that if
+/// the declared content fits the output buffer, which is smaller in Java's consumer than here.
+fn has_oversized_window(frame: &[u8]) -> bool {
+    const SINGLE_SEGMENT: u8 = 0x20;
+    /// An exponent of 17 above 1 KiB, and no mantissa.
+    const WINDOW_MAX: u8 = 17 << 3;
+    let &[0x28, 0xb5, 0x2f, 0xfd, descriptor, window, ..] = frame else { return false };
+    descriptor & SINGLE_SEGMENT == 0 && window > WINDOW_MAX
 }
 
 /// Appends one frame, its content size in the header, so that a reader reserves no more than it needs.

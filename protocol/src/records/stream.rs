@@ -64,6 +64,11 @@ impl<'s, 'p> RecordStream<'s, 'p> {
         Self { decompressor, position: 0, left: batch.record_count().max(0), body_size_max }
     }
 
+    /// See [`Decompressor::set_strict`].
+    pub(crate) fn set_strict(&mut self) {
+        self.decompressor.set_strict();
+    }
+
     /// Returns `None` after the declared number of records. Trailing bytes are an error.
     #[inline]
     pub fn next_record(&mut self) -> Result<Option<PartialRecord>, StreamError> {

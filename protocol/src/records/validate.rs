@@ -8,11 +8,10 @@
 //! decompressed through `Scratch`, one chunk at a time. Only recompression buffers a whole batch.
 //!
 //! Kafka's quirks are kept. Trailing bytes that begin no batch, reserved attribute bits, record attributes
-//! and the LogAppendTime bit are accepted. Wrong offset deltas are accepted in an uncompressed batch,
-//! corrected by recompression, and otherwise rejected. A compressed stream with too few records gives
-//! INVALID_RECORD, and a truncated codec frame gives UNKNOWN_SERVER_ERROR.
+//! and the LogAppendTime bit are accepted. A compressed stream with too few records gives INVALID_RECORD, and
+//! a truncated codec frame gives UNKNOWN_SERVER_ERROR. Wrong offset deltas are rejected, as in Kafka 4.4.1.
 
-use crate::compress::{Codec, Compression, DecompressError, Scratch, decompress};
+use crate::compress::{Codec, Compression, DecompressError, Decompressor, Scratch};
 use crate::records::batch::{BATCH_OVERHEAD, BatchError, BatchView, HEAD_SIZE, LOG_OVERHEAD, TimestampType};
 use crate::records::builder::BatchBuilder;
 use crate::records::record::{RecordError, Records};
@@ -155,8 +154,6 @@ pub enum Unknown {
     Codec(u8),
     /// The codec cannot read its payload.
     Undecodable,
-    /// A compressed batch that is not recompressed has offset deltas other than 0, 1, 2...
-    OffsetDeltas,
     /// A record to be recompressed has a timestamp below -1.
     NegativeTimestamp,
 }
@@ -175,6 +172,8 @@ pub struct RecordRejects {
 /// Why a record is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RecordReject {
+    /// The offset delta, which is not the record's index in the batch.
+    OffsetDelta(i32),
     /// A null key in a compacted topic.
     NoKey,
     /// The timestamp violates `message.timestamp.before.max.ms` or `message.timestamp.after.max.ms`.
@@ -203,11 +202,9 @@ pub fn validate(
     } else if target_of(codec, rules) == codec {
         let mut stream =
             RecordStream::new(&batch, codec, rules.decompressed_size_max, rules.record_size_max, scratch);
+        stream.set_strict();
         while let Some(record) = stream.next_record()? {
             validator.check_record(record.timestamp_delta, record.offset_delta, record.has_key);
-        }
-        if validator.rejects.count == 0 && validator.deltas_differ {
-            return Err(Reject::Unknown(Unknown::OffsetDeltas));
         }
     } else {
         validate_buffered(&batch, codec, rules, scratch, &mut validator, |_, _| ())?;
@@ -364,7 +361,9 @@ fn validate_buffered<'a>(
         (batch.payload(), Ok(()))
     } else {
         let budget = rules.decompressed_size_max.min(rules.recompressed_size_max);
-        let unpacked = decompress(codec, batch.magic(), batch.payload(), budget, scratch, &mut whole);
+        let mut decompressor = Decompressor::new(scratch, codec, batch.magic(), batch.payload(), budget);
+        decompressor.set_strict();
+        let unpacked = decompressor.read_to_end(&mut whole);
         (&whole[..], unpacked)
     };
     let mut result = Ok(());
@@ -407,7 +406,6 @@ struct RecordValidator<'r> {
     checked_count: i32,
     max_timestamp: i64,
     max_timestamp_delta: i32,
-    deltas_differ: bool,
     any_negative: bool,
     rejects: RecordRejects,
 }
@@ -424,7 +422,6 @@ impl<'r> RecordValidator<'r> {
             checked_count: 0,
             max_timestamp: -1,
             max_timestamp_delta: 0,
-            deltas_differ: false,
             any_negative: false,
             rejects: RecordRejects::default(),
         }
@@ -436,13 +433,14 @@ impl<'r> RecordValidator<'r> {
             TimestampType::CreateTime => self.base_timestamp.wrapping_add(timestamp_delta),
             TimestampType::LogAppendTime => self.header_max_timestamp.0,
         };
-        self.deltas_differ |= offset_delta != self.checked_count;
         self.any_negative |= timestamp < -1;
         if timestamp > self.max_timestamp {
             self.max_timestamp = timestamp;
             self.max_timestamp_delta = self.checked_count;
         }
-        if self.rules.compacted && !has_key {
+        if offset_delta != self.checked_count {
+            self.reject(RecordReject::OffsetDelta(offset_delta));
+        } else if self.rules.compacted && !has_key {
             self.reject(RecordReject::NoKey);
         } else if self.rules.timestamp_type == TimestampType::CreateTime && timestamp != -1 {
             let age = self.rules.now.0.wrapping_sub(timestamp);
@@ -462,7 +460,7 @@ impl<'r> RecordValidator<'r> {
     #[cold]
     fn reject(&mut self, reason: RecordReject) {
         self.rejects.count += 1;
-        self.rejects.any_timestamp |= reason != RecordReject::NoKey;
+        self.rejects.any_timestamp |= !matches!(reason, RecordReject::NoKey | RecordReject::OffsetDelta(_));
         if self.rejects.first.len() < RECORD_REJECTS_COUNT_MAX {
             self.rejects.first.push((self.checked_count, reason));
         }

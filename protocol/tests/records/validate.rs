@@ -1,7 +1,7 @@
 //! Validation of produced batches gives Kafka's results, including its quirks.
 
 use crate::golden::Golden;
-use protocol::compress::{Codec, Compression, Scratch, decompress};
+use protocol::compress::{Codec, Compression, Scratch, compress, decompress};
 use protocol::records::{
     BATCH_OVERHEAD, BatchBuilder, BatchError, BatchSummary, BatchView, Header, Invalid, RecordError,
     RecordReject, Records, Reject, Rewrite, TimestampType, Unknown, ValidateRules, must_recompress, rewrite,
@@ -173,11 +173,6 @@ fn irregular_batches_that_kafka_accepts_are_accepted() {
     let mut attributes = batch.clone();
     attributes[BATCH_OVERHEAD + 1] = 0x7f;
     assert!(check(&seal(attributes), &rules()).is_ok());
-    // Wrong offset deltas, uncompressed.
-    let mut deltas = BatchBuilder::new(Offset::ZERO).last_offset_delta(1);
-    deltas.append_at(7, NOW, None, None, []);
-    deltas.append_at(7, NOW, None, None, []);
-    assert_eq!(check(&deltas.finish(), &rules()).unwrap().record_count, 2);
     // A wrong max timestamp is corrected.
     let wrong = with(batch, 35, &1i64.to_be_bytes());
     let verdict = check(&wrong, &rules()).unwrap();
@@ -188,20 +183,26 @@ fn irregular_batches_that_kafka_accepts_are_accepted() {
 }
 
 #[test]
-fn wrong_offset_deltas_in_a_compressed_batch_are_rejected_unless_recompressed() {
-    for codec in &CODECS[1..] {
-        let mut batch =
-            BatchBuilder::new(Offset::ZERO).last_offset_delta(1).compression(Compression::new(*codec));
-        batch.append_at(3, NOW, None, None, []);
-        batch.append_at(9, NOW, None, None, []);
-        let batch = batch.finish();
-        assert_eq!(check(&batch, &rules()), Err(Reject::Unknown(Unknown::OffsetDeltas)));
-        let plain = ValidateRules { target: Some(Compression::NONE), ..rules() };
-        assert_eq!(check(&batch, &plain).unwrap().rewrite, Rewrite::Recompress);
-        let (bytes, _) = rewrite(&batch, &plain, &mut Scratch::new()).unwrap();
-        let batch = BatchView::parse(&bytes).unwrap();
-        let deltas: Vec<_> = batch.records().unwrap().map(|record| record.unwrap().offset_delta).collect();
-        assert_eq!(deltas, [0, 1]);
+fn wrong_offset_deltas_are_rejected_in_every_codec_and_by_recompression() {
+    for (codec, target) in CODECS.into_iter().flat_map(|codec| CODECS.map(|target| (codec, target))) {
+        for (deltas, wrong) in [([0, 0, 0], &[1, 2][..]), ([0, 2, 1], &[1, 2]), ([-1, 1, 9], &[0, 2])] {
+            let mut payload = Vec::new();
+            for delta in deltas {
+                // Size, attributes, timestamp delta, offset delta, null key, null value, no headers.
+                payload.extend([12, 0, 0, ((delta << 1) ^ (delta >> 7)) as u8, 1, 1, 0]);
+            }
+            let mut compressed = Vec::new();
+            compress(Compression::new(codec), &payload, &mut compressed);
+            let batch = with_payload(codec as u8, &compressed);
+            let rules = ValidateRules { target: Some(Compression::new(target)), ..rules() };
+            for reject in [check(&batch, &rules).err(), rewrite(&batch, &rules, &mut Scratch::new()).err()] {
+                let Some(Reject::Records(rejects)) = reject else {
+                    panic!("{codec:?} {deltas:?}: {reject:?}")
+                };
+                assert!(rejects.first.iter().map(|(index, _)| index).eq(wrong), "{rejects:?}");
+                assert!(!rejects.any_timestamp);
+            }
+        }
     }
 }
 

@@ -124,6 +124,9 @@ fn of_records(rejects: &RecordRejects) -> (ErrorCode, ErrorDetails) {
 
 fn of_record(reject: &RecordReject) -> String {
     match reject {
+        RecordReject::OffsetDelta(delta) => {
+            format!("Offset delta {delta} is not the record's index in its batch.")
+        }
         RecordReject::NoKey => "Compacted topic cannot accept message without key.".to_owned(),
         RecordReject::TimestampRange { timestamp, .. } => {
             format!("Timestamp {timestamp} is out of the topic's range.")

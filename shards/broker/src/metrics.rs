@@ -12,7 +12,7 @@ use std::sync::Arc;
 use coordinator::groups::RebalanceCounts;
 use metadata::delta::Delta;
 use metadata::topics::LeaderRecovery;
-use protocol::records::{BatchError, Invalid, RecordReject, Reject, Unknown};
+use protocol::records::{BatchError, Invalid, RecordReject, Reject};
 use protocol::{ApiKey, ErrorCode};
 use storage::jobs::open::OpenReport;
 
@@ -437,11 +437,12 @@ impl FaultCounts {
                 | Invalid::OffsetsAndCount
                 | Invalid::Control
                 | Invalid::Sequence(_),
-            )
-            | Reject::Unknown(Unknown::OffsetDeltas) => self.invalid_offsets += 1,
+            ) => self.invalid_offsets += 1,
             Reject::Records(records) => {
-                self.missing_keys +=
-                    records.first.iter().filter(|(_, why)| *why == RecordReject::NoKey).count() as u64;
+                for (_, why) in &records.first {
+                    self.missing_keys += u64::from(*why == RecordReject::NoKey);
+                    self.invalid_offsets += u64::from(matches!(why, RecordReject::OffsetDelta(_)));
+                }
             }
             _ => {}
         }
