@@ -11,6 +11,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, TryRecvError};
 
+use metadata::authorizer::parse_address;
+
 use crate::backend::Bell;
 use crate::notice::Configured;
 
@@ -19,13 +21,19 @@ pub type Find = fn(&str) -> io::Result<SocketAddr>;
 
 /// Resolves a host, using DNS unless it is an IP address.
 pub fn look_up(host: &str) -> io::Result<SocketAddr> {
+    // The C library would read leading zeros as octal.
+    if let Ok(address) = literal(host) {
+        return Ok(address);
+    }
     tls::jvm::addresses((bare(host), 0))?.first().copied().ok_or_else(|| io::ErrorKind::NotFound.into())
 }
 
 /// Parses an IP address without DNS; a host name is not found.
 pub fn literal(host: &str) -> io::Result<SocketAddr> {
     let parsed = format!("{host}:0").parse().or_else(|_| format!("[{host}]:0").parse());
-    parsed.map_err(|_| io::ErrorKind::NotFound.into())
+    // The look-up finds the interface that the scope of an address names.
+    let as_in_java = || parse_address(host).filter(|_| !host.contains('%')).map(|it| SocketAddr::new(it, 0));
+    parsed.ok().or_else(as_in_java).ok_or_else(|| io::ErrorKind::NotFound.into())
 }
 
 fn bare(host: &str) -> &str {

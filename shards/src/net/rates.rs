@@ -51,7 +51,13 @@ impl AddressRates {
         for (host, per_second) in &limits.per_second {
             match host {
                 None => self.default_rate = Some(*per_second),
-                Some(host) => drop(resolve(host).map(|ip| self.by_address.insert(ip, *per_second))),
+                Some(host) => {
+                    // Each spelling of an address can have a quota. The lowest applies.
+                    if let Some(address) = resolve(host) {
+                        let rate = self.by_address.entry(address).or_insert(*per_second);
+                        *rate = rate.min(*per_second);
+                    }
+                }
             }
         }
     }
@@ -110,5 +116,19 @@ mod tests {
         assert!((0..100).all(|_| rates.connected(Mono(0), named).is_none()));
         assert_eq!(rates.connected(Mono(0), other), None);
         assert_eq!(rates.connected(Mono(12_000_000_000), one), None, "the rate is within the quota again");
+    }
+
+    #[test]
+    fn lowest_quota_of_an_address_applies_however_it_is_written() {
+        let quotas =
+            [("010.0.0.1", 1.0), ("::ffff:10.0.0.1", 9.0), ("0:0:0:0:0:0:0:1", 7.0), ("::00001", 2.0)];
+        let per_second = quotas.map(|(host, rate)| (Some(host.to_owned()), rate)).into();
+        let limits = AddressLimits { per_second, ..AddressLimits::default() };
+        for resolve in [crate::net::limits::resolved, crate::net::limits::resolve] {
+            let mut rates = AddressRates::default();
+            rates.set_limits(&limits, resolve);
+            assert_eq!(rates.by_address.get(&"10.0.0.1".parse().unwrap()), Some(&1.0));
+            assert_eq!(rates.by_address.get(&"::1".parse().unwrap()), Some(&2.0));
+        }
     }
 }

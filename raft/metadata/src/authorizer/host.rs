@@ -1,7 +1,7 @@
 //! The host of an ACL: `*`, one address, or a CIDR range (KIP-1276).
 //!
-//! Kafka compares a single host as text with Java's form of the client's address. So `::1` and host names
-//! match no client.
+//! As in Kafka 4.4.1, a single host is compared as an address, however it is written. A host name matches no
+//! client.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -55,7 +55,7 @@ impl Host {
                 let v6 = || address.parse::<Ipv6Addr>().ok().map(IpAddr::V6);
                 (v4(address).map(IpAddr::V4).or_else(v6)?, Some(decimal(bits)?))
             }
-            None => (text.parse().ok().filter(|address| java_text(*address) == text)?, None),
+            None => (parse_address(text)?, None),
         };
         let bits_max = if address.is_ipv6() { 128 } else { 32 };
         let bits = Some(bits.unwrap_or(bits_max)).filter(|bits| *bits <= bits_max)?;
@@ -72,6 +72,13 @@ impl Host {
     }
 }
 
+/// Parses an IP address as Java does. Leading zeros do not make a number octal, the scope of an IPv6 address
+/// is ignored, and an IPv4-mapped address is IPv4.
+#[must_use]
+pub fn parse_address(text: &str) -> Option<IpAddr> {
+    v4(text).map(IpAddr::V4).or_else(|| Some(v6(text)?.to_canonical()))
+}
+
 /// An address as Java prints it: IPv6 is not shortened, and an IPv4-mapped address is IPv4.
 #[must_use]
 pub fn java_text(address: IpAddr) -> String {
@@ -86,6 +93,25 @@ pub fn java_text(address: IpAddr) -> String {
 fn v4(text: &str) -> Option<Ipv4Addr> {
     let octets: Vec<u8> = text.split('.').map(decimal).collect::<Option<_>>()?;
     <[u8; 4]>::try_from(octets).ok().map(Ipv4Addr::from)
+}
+
+fn v6(text: &str) -> Option<Ipv6Addr> {
+    let is_scope_char = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '.' | '-');
+    let address = match text.split_once('%') {
+        Some((address, scope)) if !scope.is_empty() && scope.chars().all(is_scope_char) => address,
+        Some(_) => return None,
+        None => text,
+    };
+    let without_zeros = |mut group: &str| {
+        if let Some(embedded) = v4(group) {
+            return embedded.to_string();
+        }
+        while group.len() > 4 && group.starts_with('0') {
+            group = &group[1..];
+        }
+        group.to_owned()
+    };
+    Vec::from_iter(address.split(':').map(without_zeros)).join(":").parse().ok()
 }
 
 fn decimal(text: &str) -> Option<u8> {

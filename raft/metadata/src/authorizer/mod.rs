@@ -19,7 +19,7 @@ use protocol::enums::{AclOperation, ResourceType};
 use crate::access::Acl;
 use crate::config::Props;
 use crate::config::error::ConfigError;
-pub use host::{Host, java_text};
+pub use host::{Host, java_text, parse_address};
 pub use index::AclIndex;
 
 /// The only value of `authorizer.class.name` that is implemented.

@@ -5,6 +5,7 @@ use super::api::{ErrorMessageBudget, Response, own};
 use super::topics::too_large;
 use super::{ApiError, Outcome, RECORDS_PER_REQUEST_MAX, Turn};
 use crate::access::QuotaEntity;
+use crate::authorizer::parse_address;
 use crate::records::Record;
 use protocol::client::allocate_producer_ids::{AllocateProducerIdsRequest, AllocateProducerIdsResponse};
 use protocol::client::alter_client_quotas::{
@@ -12,7 +13,6 @@ use protocol::client::alter_client_quotas::{
 };
 use protocol::{BrokerEpoch, BrokerId, ErrorCode, ProducerId};
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 
 /// How many producer ids one broker gets at a time.
 const PRODUCER_ID_BLOCK_LEN: i32 = 1000;
@@ -144,7 +144,7 @@ fn quota_keys(entity: &QuotaEntity) -> Result<&'static [(&'static str, bool)], A
             "Invalid quota entity combination, IP entity should not be combined with User or ClientId"
                 .to_owned(),
         )),
-        Some(Some(ip)) if ip.parse::<IpAddr>().is_err() => {
+        Some(Some(ip)) if parse_address(ip).is_none() => {
             Err(invalid(format!("{ip} is not a valid IP or resolvable host.")))
         }
         Some(_) => Ok(IP_KEYS),
