@@ -252,6 +252,12 @@ impl ListenerTls {
             self.log(Level::Warn, "peers reject this node's certificate", vec![("reason", reason.into())]);
             *warned_at = Some(Instant::now());
         }
+        if context.has_invalid_ca_at(now_s()) {
+            let message = "a CA certificate in the key store has expired or is not valid yet; peers that need it \
+                           reject this node";
+            self.log(Level::Warn, message, Vec::new());
+            *warned_at = Some(Instant::now());
+        }
         if let Some(left_s) = context.crl_expires_at_s.map(|at| at - now_s()).filter(|it| *it < CRL_NOTICE_S)
         {
             let message = "a CRL needs renewal; once it has expired, its CA's clients are rejected";

@@ -1,6 +1,7 @@
 //! A TLS context: the loaded key store, trust store and rules from which sessions are created. Reloading the
 //! stores creates a new context, so sessions of the old context cannot be resumed.
 
+use std::ops::RangeInclusive;
 use std::sync::{Arc, LazyLock};
 
 use base64::Engine;
@@ -15,6 +16,7 @@ use rustls::{
     ClientConfig, ClientConnection, ServerConfig, ServerConnection, SignatureAlgorithm, SignatureScheme,
 };
 use rustls::{SupportedCipherSuite, SupportedProtocolVersion, Tls12CipherSuite};
+use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::{FromDer, X509Name};
 
 use crate::jvm;
@@ -40,8 +42,10 @@ pub struct Context {
     pub(crate) identities: Vec<Identity>,
     /// When the first of the key store's certificates expires, in seconds since 1970.
     pub expires_at_s: Option<i64>,
-    /// When all certificates of the key store's chains are valid, in seconds since 1970.
-    pub validity_s: std::ops::RangeInclusive<i64>,
+    /// When the node's own certificates are valid, in seconds since 1970.
+    pub validity_s: RangeInclusive<i64>,
+    /// When the CA certificates that follow them are valid too.
+    chain_validity_s: RangeInclusive<i64>,
     /// When an expired CRL starts to reject clients. `None` without CRLs or without `ssl.client.auth`.
     pub crl_expires_at_s: Option<i64>,
     /// Entries of `ssl.enabled.protocols` and `ssl.cipher.suites` that are not supported and are left out.
@@ -91,14 +95,12 @@ impl Context {
         let expires_at_s = expiries.min();
         let verifier =
             Arc::new(Verifier::new(trust(settings)?, settings, provider.signature_verification_algorithms));
-        // Peers use their own copy of a root, and ignore a cross-signed one and what follows it.
-        let served = keys.iter().flat_map(|key| {
-            let chain = key.cert.iter().filter_map(|der| parse(der).ok()).enumerate();
-            chain.take_while(|(at, it)| *at == 0 || it.subject() != it.issuer() && !verifier.has_issuer(it))
-        });
-        let validity_s = served.map(|(_, it)| it.validity().clone()).fold(i64::MIN..=i64::MAX, |all, it| {
-            it.not_before.timestamp().max(*all.start())..=it.not_after.timestamp().min(*all.end())
-        });
+        let validity_s = common_validity_s(keys.iter().filter_map(|key| parse(key.cert.first()?).ok()));
+        // Peers use their own copy of a root, and ignore what follows it.
+        let chain_validity_s = common_validity_s(keys.iter().flat_map(|key| {
+            let chain = key.cert.iter().skip(1).filter_map(|der| parse(der).ok());
+            chain.take_while(|it| it.subject() != it.issuer() && !verifier.has_issuer(it))
+        }));
         let identities = keys.iter().filter_map(|it| Identity::of(it.cert.first()?)).collect();
         let keys = Arc::new(Keys(keys));
 
@@ -135,6 +137,7 @@ impl Context {
             identities,
             expires_at_s,
             validity_s,
+            chain_validity_s,
             ignored,
         })
     }
@@ -173,6 +176,13 @@ impl Context {
         let early = now_s < *self.validity_s.start();
         let early = early.then_some("a certificate in the key store is not valid yet");
         (now_s > *self.validity_s.end()).then_some("a certificate in the key store has expired").or(early)
+    }
+
+    /// Whether a CA certificate in the key store's chains is invalid at this time. Peers do not need it if it
+    /// is a cross-signed copy of a root that they trust, and their roots are unknown here.
+    #[must_use]
+    pub fn has_invalid_ca_at(&self, now_s: i64) -> bool {
+        !self.chain_validity_s.contains(&now_s)
     }
 
     /// The server's side of a new connection.
@@ -264,6 +274,14 @@ impl ResolvesClientCert for Keys {
     fn has_certs(&self) -> bool {
         !self.0.is_empty()
     }
+}
+
+/// When all of the certificates are valid, in seconds since 1970.
+fn common_validity_s<'a>(certificates: impl Iterator<Item = X509Certificate<'a>>) -> RangeInclusive<i64> {
+    certificates.fold(i64::MIN..=i64::MAX, |all, certificate| {
+        let own = certificate.validity();
+        own.not_before.timestamp().max(*all.start())..=own.not_after.timestamp().min(*all.end())
+    })
 }
 
 /// AWS-LC's algorithms, without a limit on the records of a TLS 1.2 connection.

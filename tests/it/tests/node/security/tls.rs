@@ -152,10 +152,9 @@ fn a_valid_key_store_is_replaced_only_by_one_that_is_valid_now() {
     node.wait_until_it_serves();
     let expired = folder.file("expired.pem", &store_with(&["ordinary-expired.crt"])).display().to_string();
     reject(&node, &[("listener.name.external.ssl.keystore.location", &expired)], "has expired");
-    for (certificates, cause) in [
-        (&["ordinary-below-middle.crt", "middle-expired.crt"][..], "has expired"),
-        (&["ordinary-future.crt"], "is not valid yet"),
-    ] {
+    for (certificates, cause) in
+        [(&["ordinary-expired.crt"][..], "has expired"), (&["ordinary-future.crt"], "is not valid yet")]
+    {
         std::fs::rename(folder.file("next.pem", &store_with(certificates)), &store).unwrap();
         wait_for_line(&mut node, &["level=error", "failed to reload the TLS stores", cause]);
         assert!(presents(&node, "renewed.crt"));
@@ -181,19 +180,18 @@ fn a_node_with_an_expired_certificate_starts_and_reports_it() {
     eventually("the cluster is healthy", || corelog(&status).ok());
 }
 
-/// A bundle with an expired cross-signed root is such a chain.
+/// A bundle with an expired cross-signed root is such a chain: clients trust their own copy of that CA.
 #[test]
-fn an_expired_copy_of_a_trusted_ca_leaves_a_chain_valid() {
+fn a_renewal_with_an_expired_ca_certificate_is_served_with_a_warning() {
     let folder = Folder::new("stores");
+    let store = folder.file("node.pem", &store_with(&["ordinary-good.crt"])).display().to_string();
+    let mut node = started(super::node("SSL", &[("ssl.keystore.location", &store)]));
     let chain = store_with(&["ordinary-below-middle.crt", "middle-expired.crt"]);
-    let store = folder.file("node.pem", &chain).display().to_string();
-    for (trusted, is_reported) in [("ca.crt", true), ("middle.crt", false)] {
-        let trusted = data(trusted);
-        let settings = [("ssl.keystore.location", &*store), ("ssl.truststore.location", &*trusted)];
-        let node = super::node("SSL", &settings);
-        let report = corelog(&format!("config check {}", node.properties().display())).unwrap();
-        assert_eq!(report.contains("has expired"), is_reported, "{report}");
-    }
+    std::fs::rename(folder.file("next.pem", &chain), &store).unwrap();
+    wait_for_line(&mut node, &["reloaded the TLS stores"]);
+    wait_for_line(&mut node, &["level=warn", "EXTERNAL", "a CA certificate in the key store has expired"]);
+    let status = corelog(&format!("cluster status --bootstrap-server {}", node.address()));
+    assert!(status.is_ok(), "{status:?}");
 }
 
 /// Like KeyUpdates, such records are mostly overhead, so the shard decrypts them over several turns.
