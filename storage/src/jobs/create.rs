@@ -89,7 +89,7 @@ fn finish(disk: &dyn Disk, partition: &NewPartition, templates: &Templates) -> i
 
 /// A partial directory would look like another topic's. Its files are deleted by name, because listing needs
 /// a descriptor and the process may have run out of them.
-fn remove_partial_dir(disk: &dyn Disk, dir: &Path) {
+pub(super) fn remove_partial_dir(disk: &dyn Disk, dir: &Path) {
     let log = names::segment_file(Offset::ZERO, names::LOG);
     for name in [names::PARTITION_METADATA, names::LEADER_EPOCHS, &log] {
         let _ = disk.remove_file(&dir.join(name));

@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 
 use protocol::{Offset, Uuid};
 
+use super::create::remove_partial_dir;
 use super::dir::write_partition_metadata;
 use super::perform::{ignore_missing, missing_as_none, rename_with_reserve};
 use super::unsynced::never_retried;
@@ -94,14 +95,15 @@ fn of_source(error: io::Error) -> CopyError {
 
 impl FutureReplica {
     /// Creates a future replica in `root`. Its directory gets the final name only after its topic id is
-    /// written.
+    /// written. A failure leaves no directory, as far as the disk allows.
     pub fn begin(disk: &dyn Disk, root: &Path, draft: &str, name: &str, topic: Uuid) -> io::Result<Self> {
         let draft = root.join(draft);
         disk.create_dir(&draft)?;
         let dir = root.join(name);
-        write_partition_metadata(disk, &draft, topic)?;
-        disk.rename(&draft, &dir)?;
-        disk.sync_dir(root)?;
+        write_partition_metadata(disk, &draft, topic)
+            .and_then(|()| disk.rename(&draft, &dir))
+            .inspect_err(|_| remove_partial_dir(disk, &draft))?;
+        disk.sync_dir(root).inspect_err(|_| remove_partial_dir(disk, &dir))?;
         Ok(Self::at(dir))
     }
 

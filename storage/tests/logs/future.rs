@@ -4,9 +4,9 @@ use std::path::Path;
 
 use crate::support::mem::MemDisk;
 use protocol::{Offset, Uuid};
-use storage::SegmentId;
 use storage::jobs::future::FutureReplica;
 use storage::log::moving::Part;
+use storage::{Disk, SegmentId};
 
 const LOG: &str = "00000000000000000000.log";
 
@@ -78,4 +78,15 @@ fn a_future_replica_replaces_a_producer_snapshot_copied_before_a_truncation() {
         replica.step(&disk, from, &parts).unwrap();
     }
     assert_eq!(disk.files()[&replica.dir().join(SNAPSHOT)], [1; 56]);
+}
+
+#[test]
+fn a_future_replica_that_cannot_be_created_leaves_no_directory() {
+    let disk = MemDisk::default();
+    let root = Path::new("/b");
+    disk.put(&root.join("meta.properties"), Vec::new());
+    disk.fail_writes(true);
+    assert!(FutureReplica::begin(&disk, root, "t-0.1-delete", "t-0.1-future", Uuid::ZERO).is_err());
+    let names = Vec::from_iter(disk.list(root).unwrap().into_iter().map(|entry| entry.name));
+    assert_eq!(names, ["meta.properties"]);
 }
