@@ -36,6 +36,7 @@ impl Leader {
             begin_epoch_at: now.mono,
             change: None,
             updates: Vec::new(),
+            probed: Vec::new(),
         }
     }
 

@@ -6,6 +6,9 @@
 //! Upgrading `kraft.version` from 0 to 1 (UpdateFeatures) writes the first VotersRecord. Every voter must
 //! first have reported its directory id with UpdateRaftVoter.
 //!
+//! A voter's new endpoint is recorded only once it has responded to ApiVersions. Otherwise the voters could
+//! not reach each other to elect a successor (KAFKA-20661).
+//!
 //! This module also builds a follower's requests to join (`controller.quorum.auto.join.enable`) or to update
 //! its own entry.
 
@@ -192,7 +195,8 @@ impl Raft {
         None
     }
 
-    /// Adds the new voter if its ApiVersions response shows support for the cluster's `kraft.version`.
+    /// Records a voter's new endpoint, or adds the new voter if its ApiVersions response shows support for the
+    /// cluster's `kraft.version`.
     pub(crate) fn on_api_versions(
         &mut self,
         now: Now,
@@ -204,6 +208,13 @@ impl Raft {
         let version = self.kraft_version();
         let set = self.voters().clone();
         let Some(leader) = self.leader() else { return true };
+        if let Some(at) = leader.probed.iter().position(|voter| voter.key.id == peer)
+            && let voter = leader.probed.swap_remove(at)
+            && set.get(peer).is_some()
+        {
+            // If the update cannot be recorded now, the voter sends it again.
+            return error == code::NONE && self.record_update(now, voter, fx).is_ok();
+        }
         let awaited =
             |change: &mut Change| matches!(&change.stage, Stage::Probe { voter, .. } if voter.key.id == peer);
         let Some(mut change) = leader.change.take_if(awaited) else { return true };
@@ -283,16 +294,45 @@ impl Raft {
         }
         let min = update.kraft_version_min;
         let max = update.kraft_version_max;
-        let valid = update.voter.id.0 >= 0
-            && !update.voter.directory.is_zero()
-            && update.endpoints.get(&self.config.listener).is_some()
-            && 0 <= min
-            && min <= max;
-        if !valid {
+        let id = update.voter.id;
+        let valid = id.0 >= 0 && !update.voter.directory.is_zero() && 0 <= min && min <= max;
+        let Some(endpoint) = update.endpoints.get(&self.config.listener).filter(|_| valid) else {
             return Err(code::INVALID_REQUEST);
-        }
+        };
         let endpoints = update.endpoints.clone();
         let voter = Voter { key: update.voter, endpoints, kraft_version_min: min, kraft_version_max: max };
+        let is_probed = id != self.config.key().id
+            && self.voters().updated(&voter).is_some_and(|set| self.is_recordable(&set))
+            && !self.knows_endpoint(&voter);
+        if !is_probed {
+            return self.record_update(now, voter, fx);
+        }
+        // A request to the old endpoint must not hold up the probe.
+        self.peers.reset(id);
+        self.send(
+            now,
+            Peer { id, host: endpoint.host.clone(), port: endpoint.port },
+            Request::ApiVersions,
+            fx,
+        );
+        if let Some(leader) = self.leader() {
+            leader.probed.retain(|known| known.key.id != id);
+            leader.probed.push(voter);
+        }
+        // The response does not wait for the probe, since the voter does not fetch meanwhile.
+        Err(code::REQUEST_TIMED_OUT)
+    }
+
+    /// Whether the voter's endpoint on the quorum's listener is the one that is in use or was probed.
+    fn knows_endpoint(&self, voter: &Voter) -> bool {
+        let Role::Leader(leader) = &self.role else { return false };
+        let listener = &self.config.listener;
+        self.voters().list().iter().chain(&leader.updates).any(|known| {
+            known.key.id == voter.key.id && known.endpoints.get(listener) == voter.endpoints.get(listener)
+        })
+    }
+
+    fn record_update(&mut self, now: Now, voter: Voter, fx: &mut RaftEffects) -> Result<(), Code> {
         if self.kraft_version() == 0 {
             // No record is written at version 0. The update is kept in memory for the upgrade.
             if self.voters().updated(&voter).is_some_and(|set| self.is_recordable(&set))
@@ -306,7 +346,9 @@ impl Raft {
         let version = self.kraft_version();
         let set = match self.changeable_voters() {
             Err((error, _)) => return Err(error),
-            Ok(_) if !(min..=max).contains(&version) => return Err(code::INVALID_REQUEST),
+            Ok(_) if !(voter.kraft_version_min..=voter.kraft_version_max).contains(&version) => {
+                return Err(code::INVALID_REQUEST);
+            }
             Ok(voters) => voters.updated(&voter),
         };
         let set = set.ok_or(code::VOTER_NOT_FOUND)?;

@@ -133,6 +133,8 @@ pub(crate) struct Leader {
     pub(crate) change: Option<Change>,
     /// The latest UpdateRaftVoter data of each static voter, while `kraft.version` is 0.
     pub(crate) updates: Vec<Voter>,
+    /// The updates whose new endpoint has not responded to ApiVersions yet; at most one for each voter.
+    pub(crate) probed: Vec<Voter>,
 }
 
 /// A replica as its leader sees it.

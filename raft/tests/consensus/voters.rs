@@ -424,3 +424,62 @@ fn known_voters_are_tried_when_the_bootstrap_servers_are_gone() {
         "#]],
     );
 }
+
+/// KAFKA-20661. The first probe gets no response.
+#[test]
+fn a_new_endpoint_is_recorded_only_after_it_has_responded() {
+    check(
+        "start voters=1 me=1 dynamic
+         sync
+         fetch from=2 epoch=1 at=1:3
+         add voter=2
+         versions from=2 min=0 max=1
+         sync
+         fetch from=2 epoch=1 at=1:4
+         update voter=2 port=1111
+         update voter=2 port=2222
+         versions from=2 min=0 max=1
+         sync
+         fetch from=2 epoch=1 at=1:5
+         update voter=2 port=2222 listeners=2",
+        &expect![[r#"
+            > start voters=1 me=1 dynamic
+              write quorum-state: epoch 1 leader 1 voted none
+              append at 0: epoch 1 to 3, LeaderChange by [1], KraftVersion(1), Voters [1]
+              leader of epoch 1: none
+              sync
+            > sync
+              committed to 3
+              leader of epoch 1: 1
+            > fetch from=2 epoch=1 at=1:3
+              reply 1 epoch 1 leader 1 hw 3
+            > add voter=2
+              send 2 ApiVersions
+            > versions from=2 min=0 max=1
+              append at 3: epoch 1 to 4, Voters [1, 2]
+              sync
+            > sync
+            > fetch from=2 epoch=1 at=1:4
+              committed to 4
+              reply 2 error 0 -
+              reply 3 epoch 1 leader 1 hw 4
+            > update voter=2 port=1111
+              send 2 at port 1111 ApiVersions
+              reply 4 error 7 epoch 1 leader 1
+            > update voter=2 port=2222
+              send 2 at port 2222 ApiVersions
+              reply 5 error 7 epoch 1 leader 1
+            > versions from=2 min=0 max=1
+              append at 4: epoch 1 to 5, Voters [1, 2]
+              sync
+            > sync
+            > fetch from=2 epoch=1 at=1:5
+              committed to 5
+              reply 6 epoch 1 leader 1 hw 5
+            > update voter=2 port=2222 listeners=2
+              append at 5: epoch 1 to 6, Voters [1, 2]
+              reply 7 epoch 1 leader 1
+              sync
+        "#]],
+    );
+}
