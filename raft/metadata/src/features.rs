@@ -221,6 +221,18 @@ pub fn supported(has_unstable: bool) -> impl Iterator<Item = Feature> {
     })
 }
 
+/// Says that a feature level is not supported, with the name of a `metadata.version` where it is known.
+#[must_use]
+pub fn unsupported_text(name: &str, level: i16) -> String {
+    let release = match level {
+        _ if name != METADATA_VERSION => None,
+        // The first level whose records we cannot read.
+        35 => Some("4.5-IV1"),
+        _ => MetadataVersion(level).row().map(|row| row.1),
+    };
+    format!("level {level} of {name}{} is not supported", release.map_or_default(|it| format!(" ({it})")))
+}
+
 #[must_use]
 pub fn feature(name: &str) -> Option<&'static Feature> {
     FEATURES.iter().find(|f| f.name == name)
@@ -275,6 +287,14 @@ impl Features {
     #[must_use]
     pub fn elr_enabled(&self) -> bool {
         self.metadata_version.has_elr() && self.level(ELR_VERSION) >= 1
+    }
+
+    /// The first finalised level that a node does not support.
+    #[must_use]
+    pub fn unsupported(&self, has_unstable: bool) -> Option<(&str, i16)> {
+        self.finalized().find(|(name, level)| {
+            !supported(has_unstable).any(|it| it.name == *name && (it.min..=it.max).contains(level))
+        })
     }
 
     /// All finalised levels, metadata.version included, by name.

@@ -108,7 +108,9 @@ impl fmt::Display for ApplyError {
             Self::UnknownBroker(id, epoch) => write!(f, "broker {id} with epoch {epoch} is not registered"),
             Self::UnknownController(id) => write!(f, "controller {id} is not registered"),
             Self::UnknownAcl(id) => write!(f, "no access control entry has id {id}"),
-            Self::UnsupportedFeature(name, level) => write!(f, "level {level} of {name} is not supported"),
+            Self::UnsupportedFeature(name, level) => {
+                f.write_str(&crate::features::unsupported_text(name, *level))
+            }
             Self::Transaction(what) => f.write_str(what),
         }
     }

@@ -78,6 +78,9 @@ impl Quorum {
         if let Some((image, delta)) = running.replay.publish() {
             self.publish_from_log(now, image, delta, effects);
         }
+        if let Some(why) = self.feature_error(end) {
+            return effects.push(Effect::Fatal(why.into()));
+        }
         let Some(running) = &mut self.running else { return };
         // This run's own registration proves that the image has caught up with the high watermark of its
         // start.
@@ -97,6 +100,20 @@ impl Quorum {
             self.snapshot(now, end, effects);
         }
         self.maybe_register(now, effects);
+    }
+
+    /// Why no controller will accept this broker's registration. Only the latest levels count, since one may
+    /// have been lowered again. A node that is only a controller goes on, so that it can lower the level.
+    fn feature_error(&self, end: Offset) -> Option<String> {
+        let running = self.running.as_ref()?;
+        let config = &self.identity.config;
+        let features = &running.replay.image().features;
+        let (name, level) = features.unsupported(config.fixed.unstable_feature_versions_enable)?;
+        let is_latest = self.is_caught_up() && running.raft.high_watermark().is_some_and(|it| it <= end);
+        (config.node.is_broker && is_latest).then(|| {
+            let what = metadata::features::unsupported_text(name, level);
+            format!("the cluster's {what}. Lower it with the release that has raised it")
+        })
     }
 
     pub(super) fn publish(&mut self, now: Now, published: MetadataUpdate, effects: &mut Effects) {

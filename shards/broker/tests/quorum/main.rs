@@ -2,6 +2,7 @@
 
 mod dynamic_configs;
 mod elections;
+mod feature_levels;
 mod files;
 mod hostile;
 mod log;
