@@ -9,6 +9,7 @@
 use crate::access::{Acl, DelegationToken, QuotaEntity, ScramCredential, ScramKey};
 use crate::authorizer::AclIndex;
 use crate::cluster::{Broker, BrokerChange, Controller, Endpoint};
+use crate::config::keys;
 use crate::features::{Features, METADATA_VERSION, MetadataVersion};
 use crate::records::{Record, Resource, ResourceKind};
 use crate::shared::SharedMap;
@@ -404,7 +405,17 @@ impl Image {
         Ok(())
     }
 
+    /// Skips the keys of other releases, as Kafka does (KAFKA-19851). A broker's key may belong to a plugin.
     fn set_config(&mut self, resource: &Resource, key: &str, value: Option<&str>) {
+        let table = match resource.kind {
+            ResourceKind::TOPIC => Some(&keys::TOPIC),
+            ResourceKind::GROUP => Some(&keys::GROUP),
+            ResourceKind::CLIENT_METRICS => Some(&keys::CLIENT_METRICS),
+            _ => None,
+        };
+        if table.is_some_and(|table| table.get(key).is_none()) {
+            return;
+        }
         if resource.kind == ResourceKind::TOPIC {
             set_in(
                 &mut self.topic_configs,

@@ -3,6 +3,9 @@
 //! A change is applied to the resource's current configs, and the result is validated as a whole. One invalid
 //! key fails the resource. The caller handles existence checks, authorization and routing.
 //!
+//! A stored value that is invalid on its own, such as one of another release, has no effect. It is left out
+//! of the validation, and stays stored.
+//!
 //! The checks run in Kafka's order: first the broker's (names, nulls, its own config), then the controller's.
 
 use super::Props;
@@ -119,7 +122,7 @@ pub fn alter_group(
         if name.is_empty() {
             return Err(ConfigError::invalid_request("Default group resources are not allowed."));
         }
-        group::check(layers, after)
+        group::check(layers, existing, after)
     })
 }
 
@@ -139,7 +142,9 @@ fn alter(
 ) -> Result<Writes, ConfigError> {
     changes.check_form()?;
     let writes = writes(table, existing, changes)?;
-    check(&after(existing, &writes))?;
+    let mut usable = existing.clone();
+    usable.retain(|name, text| table.get(name).is_some_and(|key| Value::parse(key, text).is_ok()));
+    check(&after(&usable, &writes))?;
     Ok(writes)
 }
 

@@ -8,6 +8,7 @@ use super::java::list_text;
 use super::keys;
 use super::relations::assignor_names;
 use super::settings::{Settings, typed_settings};
+use crate::topics::name_error;
 
 typed_settings! {
     /// The effective configs of a group, clamped to the broker's bounds.
@@ -135,8 +136,8 @@ impl GroupConfig {
     }
 }
 
-/// Validates the complete configs of a group.
-pub(super) fn check(layers: &Layers, after: &Props) -> Result<(), ConfigError> {
+/// Validates a change of a group's complete configs from `before` to `after`.
+pub(super) fn check(layers: &Layers, before: &Props, after: &Props) -> Result<(), ConfigError> {
     if let Some(unknown) = after.keys().find(|name| keys::GROUP.get(name).is_none()) {
         return Err(ConfigError::invalid_config(format!("Unknown group config name: {unknown}")));
     }
@@ -162,8 +163,10 @@ pub(super) fn check(layers: &Layers, after: &Props) -> Result<(), ConfigError> {
             return Err(ConfigError::invalid_config(format!("{session} must be greater than {heartbeat}")));
         }
     }
+    // Another release may have stored a name that this one does not accept.
+    let changed = |key| after.get(key).filter(|value| before.get(key) != Some(value));
     let assignors = assignor_names(&layers.settings.read::<Vec<String>>("group.streams.assignors"));
-    if let Some(name) = after.get("streams.assignor.name")
+    if let Some(name) = changed("streams.assignor.name")
         && !assignors.contains(name)
     {
         return Err(ConfigError::invalid_config(format!(
@@ -172,8 +175,14 @@ pub(super) fn check(layers: &Layers, after: &Props) -> Result<(), ConfigError> {
         )));
     }
     const TOPIC: &str = "errors.deadletterqueue.topic.name";
-    if settings.read::<String>(TOPIC).starts_with("__") {
+    let topic: String = settings.read(TOPIC);
+    if topic.starts_with("__") {
         return Err(ConfigError::invalid_config(format!("{TOPIC}: DLQ topic name must not start with '__'")));
+    }
+    if let Some(reason) = name_error(&topic).filter(|_| !topic.is_empty() && changed(TOPIC).is_some()) {
+        return Err(ConfigError::invalid_config(format!(
+            "{TOPIC}: DLQ topic name is not valid - Topic name is invalid: {reason}"
+        )));
     }
     Ok(())
 }

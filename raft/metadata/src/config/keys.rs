@@ -15,7 +15,7 @@ pub use coordinators::NO_OP_PERSISTERS;
 use crate::config::key::{Class, Key, Listener, Table, Update, join, sorted};
 use crate::config::{policy, prometheus_reporter, static_quotas};
 
-static BROKER_KEYS: [Key; 380] = join(&[
+static BROKER_KEYS: [Key; 381] = join(&[
     log::REMOTE_LOG,
     server::SERVER,
     server::KRAFT,
@@ -215,6 +215,6 @@ mod tests {
     fn the_sets_of_dynamic_keys_have_kafkas_sizes() {
         let count = |update| BROKER.keys().iter().filter(|k| k.update == update).count();
         assert_eq!(count(Update::PerBroker), 37);
-        assert_eq!(count(Update::ClusterWide) + DYNAMIC_ONLY.keys().len(), 73);
+        assert_eq!(count(Update::ClusterWide) + DYNAMIC_ONLY.keys().len(), 74);
     }
 }

@@ -4,6 +4,8 @@
 //! Kafka's format, its `requirement failed` included, because they are what a client sees when it alters a
 //! broker's config.
 
+use std::path::{Path, absolute};
+
 use super::Props;
 use super::error::ConfigError;
 use super::java;
@@ -533,14 +535,20 @@ pub fn check(originals: &Props, settings: &Settings) -> Result<NodeConfig, Confi
     Ok(node)
 }
 
+/// Compares absolute paths, as DescribeLogDirs reports them (KAFKA-20901). It follows no link.
+#[must_use]
+pub fn is_same_log_dir(one: &Path, other: &Path) -> bool {
+    one == other || matches!((absolute(one), absolute(other)), (Ok(one), Ok(other)) if one == other)
+}
+
 fn check_cordoned(log_dirs: &[String], cordoned: &[String]) -> Result<(), ConfigError> {
     if cordoned.iter().any(|dir| dir == "*") {
         return require(cordoned.len() == 1, || {
             "When cordoned.log.dirs is set to *, it must not contain other values".into()
         });
     }
-    let missing: Vec<&str> =
-        cordoned.iter().filter(|dir| !log_dirs.contains(dir)).map(String::as_str).collect();
+    let is_log_dir = |dir: &str| log_dirs.iter().any(|known| is_same_log_dir(known.as_ref(), dir.as_ref()));
+    let missing: Vec<&str> = cordoned.iter().map(String::as_str).filter(|dir| !is_log_dir(dir)).collect();
     require(missing.is_empty(), || {
         format!(
             "All entries in cordoned.log.dirs must be present in log.dirs or log.dir. Missing entries : {}",

@@ -44,6 +44,7 @@ pub use coordinator::settings::Slices;
 use metadata::config::Props;
 use metadata::config::dynamic::Layers;
 use metadata::config::listener::{Endpoint, SecurityProtocol};
+use metadata::config::relations::is_same_log_dir;
 use metadata::config::static_config::StaticConfig;
 use metadata::config::topic::TopicConfig;
 use metadata::controller;
@@ -466,7 +467,7 @@ impl Node {
         let is_known = self.image.metadata_version().has_cordoned_log_dirs();
         let path = &self.identity.dirs[usize::from(dir)].path;
         let names = || self.layers.settings.read::<Vec<String>>("cordoned.log.dirs");
-        is_known && names().iter().any(|name| name == "*" || **path == **name)
+        is_known && names().iter().any(|name| name == "*" || is_same_log_dir(path, name.as_ref()))
     }
 
     #[must_use]

@@ -465,6 +465,7 @@ fn a_flood_of_key_updates_is_decrypted_in_bounded_steps_and_data_is_not() {
             count += 1;
         }
         assert_eq!(received, pieces.concat());
+        assert!(!server.has_unsent(), "responses to KeyUpdates must not add up");
         (count, wire.len())
     };
     assert_eq!(steps(0, &[vec![7; 256 << 10]]).0, 1);

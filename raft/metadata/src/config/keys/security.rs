@@ -53,6 +53,14 @@ pub(super) const SECURITY: &[Key] = &[
         .tuning(),
     list("ssl.cipher.suites", "").per_broker().listener(Listener::Dynamic),
     class("ssl.engine.factory.class", "").or_null().per_broker().listener(Listener::Dynamic),
+    // Of Kafka 4.4.1, and described only if it is set. It bounds the unsent responses to KeyUpdates, of which
+    // rustls keeps at most one.
+    int("ssl.max.net.write.buffer.bytes", "131072")
+        .between(65536.0, 1048576.0)
+        .cluster_wide()
+        .listener(Listener::Cluster)
+        .internal()
+        .tuning(),
     string("sasl.mechanism.inter.broker.protocol", "GSSAPI").per_broker().listener(Listener::Dynamic),
     list("sasl.enabled.mechanisms", "GSSAPI").per_broker().listener(Listener::Dynamic),
     class("sasl.server.callback.handler.class", "").or_null().listener(Listener::Mechanism),
