@@ -126,12 +126,14 @@ def resources(x):
 
 
 def credentials(x):
-    salted = bytes(range(32))
+    def salted(mechanism):
+        return bytes(range(64 if mechanism == 2 else 32))
 
     def a(label, deletions=(), upsertions=()):
         both(x, "alter_user_scram_credentials", 0, label, {
             "deletions": [{"name": name, "mechanism": m} for name, m in deletions],
-            "upsertions": [{"name": name, "mechanism": m, "iterations": i, "salt": b"salt", "salted_password": salted} for name, m, i in upsertions]})
+            "upsertions": [{"name": name, "mechanism": m, "iterations": i, "salt": b"salt", "salted_password": salted(m)}
+                           for name, m, i in upsertions]})
     a("set", upsertions=[("anna", 1, 4096), ("bert", 2, 8192)])
     a("another of one", upsertions=[("anna", 2, 5000)])
     a("twice", upsertions=[("anna", 1, 4096), ("anna", 2, 4096)])

@@ -519,7 +519,6 @@ impl Turn<'_> {
     }
 
     pub(super) fn topic_rules(&self, topic: &Topic) -> TopicRules {
-        let replication = topic.partitions.values().next().map_or(1, |p| p.replicas.len());
         let min_isr: i32 = self.topic_value(
             &topic.name,
             "min.insync.replicas",
@@ -532,7 +531,7 @@ impl Turn<'_> {
             |text| Some(text.eq_ignore_ascii_case("true")),
             |layers| layers.settings.read("unclean.leader.election.enable"),
         );
-        TopicRules { min_isr: (min_isr.max(0) as usize).min(replication), unclean }
+        TopicRules { min_isr: min_isr.max(0) as usize, unclean }
     }
 
     // ControllerRegistration, version 0.
@@ -600,6 +599,11 @@ impl Turn<'_> {
         let id = BrokerId(request.controller_id);
         if id == self.settings.node {
             let text = "Controller cannot unregister itself while it is active.";
+            return Err(ApiError::new(ErrorCode::InvalidRequest, text));
+        }
+        // No feature level could be raised until it has registered again (KAFKA-20865).
+        if self.settings.voters.contains(&id) {
+            let text = format!("Cannot unregister controller {id} because it is part of the voter set.");
             return Err(ApiError::new(ErrorCode::InvalidRequest, text));
         }
         if !self.level().has_controller_unregistration() {

@@ -163,7 +163,8 @@ impl<'a> Target<'a> {
         if !self.elr_enabled {
             return;
         }
-        if self.isr.len() >= self.min_isr {
+        // The cap is this partition's replica count after the change (KAFKA-21266).
+        if self.isr.len() >= self.min_isr.min(self.replicas.len()) {
             self.elr.clear();
             return;
         }

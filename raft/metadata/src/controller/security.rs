@@ -19,6 +19,8 @@ use security::secret::Secret;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+const SALT_SIZE_MAX: usize = 1024;
+
 impl Turn<'_> {
     // Access control entries.
 
@@ -148,7 +150,14 @@ impl Turn<'_> {
             return unacceptable("Too many iterations");
         }
         let hash = Hash::by_code(key.mechanism).expect("`check_scram` knows the mechanism");
+        if requested.salt.len() > SALT_SIZE_MAX {
+            return unacceptable("Salt is too long");
+        }
         let (stored_key, server_key) = scram_keys(hash, &requested.salted_password);
+        // A salted password is as long as the hash, or no client can authenticate with it.
+        if requested.salted_password.len() != stored_key.len() {
+            return unacceptable("Invalid salted password length");
+        }
         let credential = ScramCredential {
             salt: requested.salt.to_vec(),
             stored_key,

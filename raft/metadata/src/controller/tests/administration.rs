@@ -665,3 +665,53 @@ fn a_topic_is_undeleted_only_under_a_leader_that_was_in_sync() {
     assert!(s.controller.state().is_some_and(|state| state.alive_brokers().any(|broker| broker.id.0 == 1)));
     assert_eq!(leader_of_t(&s), None, "the broker has restarted");
 }
+
+/// KAFKA-21266.
+#[test]
+fn min_isr_is_capped_by_the_replica_count_of_each_partition() {
+    let mut s = Script::with_brokers(2);
+    let assign = |partition_index| CreatableReplicaAssignment { partition_index, broker_ids: vec![1, 2] };
+    s.create(&[CreatableTopic { assignments: vec![assign(0), assign(1)], ..topic("t", -1, -1) }]);
+    s.alter(vec![changes(2, "t", &[("min.insync.replicas", 0, Some("2"))])]);
+    let partitions = vec![ReassignablePartition { partition_index: 0, replicas: Some(vec![1]) }];
+    let topics = vec![ReassignableTopic { name: "t".into(), partitions }];
+    let request = AlterPartitionReassignmentsRequest { topics, ..Default::default() };
+    s.request(0, Request::AlterPartitionReassignments(&request));
+    s.heartbeat(2, |r| r.want_fence = true).committed();
+    let t = s.controller.state().unwrap().topic_named("t").unwrap();
+    let shown = t.partitions.values().map(|p| (p.replicas.len(), p.elr.clone()));
+    assert_eq!(Vec::from_iter(shown), [(1, vec![]), (2, vec![BrokerId(2)])]);
+}
+
+/// KAFKA-20865.
+#[test]
+fn a_voter_cannot_be_unregistered() {
+    let mut s = Script::with_brokers(1);
+    let request = UnregisterControllerRequest { controller_id: 2 };
+    for voters in [&[1, 2][..], &[1]] {
+        s.controller.set_voters(voters.iter().copied().map(BrokerId), false);
+        s.request(0, Request::UnregisterController(&request));
+    }
+    s.committed().expect(&expect![[r#"
+        answer 3 42 Cannot unregister controller 2 because it is part of the voter set.
+        answer 4 136 Controller ID 2 is not currently registered.
+    "#]]);
+}
+
+#[test]
+fn scram_salt_and_salted_password_must_have_usable_lengths() {
+    let mut s = Script::with_brokers(1);
+    let cases = [(1, 1024, 32), (2, 4, 64), (1, 1025, 32), (1, 4, 64), (2, 4, 32), (1, 4, 0)];
+    let upsertions = (0..).zip(cases).map(|(user, (mechanism, salt_size, size))| ScramCredentialUpsertion {
+        name: format!("{user}").into(),
+        mechanism,
+        iterations: 4096,
+        salt: vec![1; salt_size].into(),
+        salted_password: vec![7; size].into(),
+    });
+    let request =
+        AlterUserScramCredentialsRequest { deletions: Vec::new(), upsertions: upsertions.collect() };
+    s.request(0, Request::AlterUserScramCredentials(&request)).committed();
+    let stored = s.controller.state().unwrap().scram.keys().map(|key| key.user.to_string());
+    assert_eq!(Vec::from_iter(stored), ["0", "1"]);
+}

@@ -363,7 +363,7 @@ impl Client {
             mechanism: 1,
             iterations,
             salt: b"salt".to_vec().into(),
-            salted_password: b"password".to_vec().into(),
+            salted_password: vec![7; 32].into(),
         };
         let request = AlterUserScramCredentialsRequest { deletions: Vec::new(), upsertions: vec![upsertion] };
         self.change(witness.broker, 0, &request).await?;

@@ -89,8 +89,8 @@ pub fn token_credentials(id: &str, hmac: &[u8]) -> Login {
     Login { is_token: true, ..credentials(SCRAM, id, &security::token::password(hmac)) }
 }
 
-/// Authenticates and returns the session lifetime, or `None` on failure. A user's SCRAM password is used
-/// directly as the salted password.
+/// Authenticates and returns the session lifetime, or `None` on failure. A user's salted password is
+/// [`cheaply_salted`].
 pub fn log_in(rig: &mut Rig, conn: ConnRef, login: &Login) -> Option<i64> {
     let handshake = SaslHandshakeRequest { mechanism: login.mechanism.name().into() };
     assert_eq!(call(rig, conn, 1, &handshake)?.error_code, 0);
@@ -101,10 +101,18 @@ pub fn log_in(rig: &mut Rig, conn: ConnRef, login: &Login) -> Option<i64> {
         let Step::Challenged(challenge) = exchange.step(&response.auth_bytes).unwrap() else {
             return Some(response.session_lifetime_ms);
         };
-        let salted =
-            if login.is_token { challenge.salting.derive(&login.password) } else { login.password.clone() };
+        let salted = if login.is_token {
+            challenge.salting.derive(&login.password)
+        } else {
+            cheaply_salted(&login.password)
+        };
         (exchange, message) = challenge.respond(&salted);
     }
+}
+
+/// Has the length of a salted password, without the cost of its iterations.
+fn cheaply_salted(password: &Secret) -> Secret {
+    Hash::Sha256.hmac(password, b"salt")
 }
 
 pub fn set_password(user: &str, password: &str) -> AlterUserScramCredentialsRequest<'static> {
@@ -113,7 +121,7 @@ pub fn set_password(user: &str, password: &str) -> AlterUserScramCredentialsRequ
         mechanism: Hash::Sha256 as i8,
         iterations: 4_096,
         salt: b"salt".to_vec().into(),
-        salted_password: password.as_bytes().to_vec().into(),
+        salted_password: cheaply_salted(&Secret::new(password)).expose().to_vec().into(),
     };
     AlterUserScramCredentialsRequest { deletions: Vec::new(), upsertions: vec![upsertion] }
 }
