@@ -4,7 +4,8 @@
 //! gets one entry with INVALID_REQUEST. Duplicate topics are merged, and topics without partitions are
 //! omitted.
 //!
-//! A replica id other than -1 sees up to the log end offset. The id -2 may also query a follower.
+//! A replica id other than -1 sees up to the log end offset, and needs ClusterAction in place of Describe on
+//! the topics. The id -2 may also query a follower.
 //!
 //! Versions: 2 isolation level (KIP-98); 4 leader epochs (KIP-320); 6 flexible; 7 largest timestamp
 //! (KIP-734); 8 earliest local offset (KIP-405); 9 end of remote storage (KIP-1005); 10 remote timeout
@@ -51,10 +52,13 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let mut gather = cx.waiting.gather(cx.head, finish);
     let client = &*cx.client;
     let node = &*cx.node;
-    let describes = |topic: &&ListOffsetsTopic<'_>| {
-        client.allows(node, AclOperation::Describe, ResourceType::Topic, &topic.name)
+    let is_consumer = request.replica_id == CONSUMER;
+    let may_replicate = !is_consumer && client.allows_cluster(node, AclOperation::ClusterAction);
+    let is_authorized = |topic: &&ListOffsetsTopic<'_>| match is_consumer {
+        true => client.allows(node, AclOperation::Describe, ResourceType::Topic, &topic.name),
+        false => may_replicate,
     };
-    let (topics, denied): (Vec<_>, Vec<_>) = request.topics.iter().partition(describes);
+    let (topics, denied): (Vec<_>, Vec<_>) = request.topics.iter().partition(is_authorized);
     for (name, partitions) in by_topic(&topics) {
         let entry = cx.node.topic_named(name).map(|entry| (entry.id, entry.partitions));
         gather.topic(name, Uuid::ZERO);

@@ -10,6 +10,9 @@
 //! operations (KIP-430); 9 flexible; 10 topic ids in responses (KIP-516); 11 no authorized operations of the
 //! cluster (KIP-700); 12 topics by id; 13 top-level error (KIP-1102).
 //!
+//! If no unfenced broker has the listener, the response lists this broker. librdkafka drops the brokers that a
+//! response omits, and does not recover from having none.
+//!
 //! A client without Describe on a topic does not learn whether the topic exists.
 
 use std::borrow::Cow;
@@ -165,11 +168,9 @@ fn requested<'a>(request: &'a MetadataRequest<'_>, version: i16) -> Result<Reque
         return Ok(RequestedTopics::Ids(ids));
     }
     let mut seen = Set::default();
-    let names: Option<Vec<&str>> = topics.iter().map(|topic| topic.name.as_deref()).collect();
-    // Kafka fails with an unexpected exception for a topic with neither id nor name.
-    let mut names = names.ok_or(ErrorCode::UnknownServerError)?;
-    names.retain(|name| seen.insert(*name));
-    Ok(RequestedTopics::Names(names))
+    // A topic with neither id nor name is ignored (KAFKA-21786).
+    let names = topics.iter().filter_map(|topic| topic.name.as_deref());
+    Ok(RequestedTopics::Names(names.filter(|name| seen.insert(*name)).collect()))
 }
 
 /// The error response to an invalid request.

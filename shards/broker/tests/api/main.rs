@@ -21,6 +21,7 @@ mod groups;
 mod idle_cost;
 mod idle_fetches;
 mod large_requests;
+mod later_fixes;
 mod leaderless;
 mod log_dir_moves;
 mod maintenance;

@@ -152,8 +152,6 @@ fn metadata_accepts_topic_ids_from_v12() {
             (None, 0, -1)
         );
     }
-    let response = rig.request(12, &by_id(&[Uuid::ZERO]));
-    assert_eq!(codes(&response), [(String::new(), -1)]);
 }
 
 #[test]
