@@ -63,6 +63,8 @@ pub struct TransactionLogValue<'a> {
     pub previous_producer_id: i64,
     /// In version 1 only.
     pub next_producer_id: i64,
+    /// In version 1 only.
+    pub last_producer_epoch: i16,
     pub producer_epoch: i16,
     /// In version 1 only.
     pub next_producer_epoch: i16,
@@ -80,6 +82,7 @@ impl Default for TransactionLogValue<'_> {
             producer_id: 0,
             previous_producer_id: -1,
             next_producer_id: -1,
+            last_producer_epoch: -1,
             producer_epoch: 0,
             next_producer_epoch: -1,
             transaction_timeout_ms: 0,
@@ -113,6 +116,7 @@ impl<'a> TransactionLogValue<'a> {
                 match tag {
                     0 => x.previous_producer_id = r.i64()?,
                     1 => x.next_producer_id = r.i64()?,
+                    4 => x.last_producer_epoch = r.i16()?,
                     3 => x.next_producer_epoch = r.i16()?,
                     2 => x.client_transaction_version = r.i16()?,
                     _ => return Ok(false),
@@ -134,6 +138,9 @@ impl<'a> TransactionLogValue<'a> {
         }
         if v < 1 && self.next_producer_id != -1 {
             return Err(EncodeError::Unsupported("next_producer_id"));
+        }
+        if v < 1 && self.last_producer_epoch != -1 {
+            return Err(EncodeError::Unsupported("last_producer_epoch"));
         }
         put_i16(out, self.producer_epoch);
         if v < 1 && self.next_producer_epoch != -1 {
@@ -173,6 +180,12 @@ impl<'a> TransactionLogValue<'a> {
                     Ok(())
                 })?;
             }
+            if self.last_producer_epoch != -1 {
+                tags.put(out, 4, |out| {
+                    put_i16(out, self.last_producer_epoch);
+                    Ok(())
+                })?;
+            }
         }
         Ok(())
     }
@@ -182,6 +195,7 @@ impl<'a> TransactionLogValue<'a> {
             producer_id: self.producer_id,
             previous_producer_id: self.previous_producer_id,
             next_producer_id: self.next_producer_id,
+            last_producer_epoch: self.last_producer_epoch,
             producer_epoch: self.producer_epoch,
             next_producer_epoch: self.next_producer_epoch,
             transaction_timeout_ms: self.transaction_timeout_ms,
