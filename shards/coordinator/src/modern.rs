@@ -129,6 +129,12 @@ impl Rejection {
         Self::new(ErrorCode::UnreleasedInstanceId, message)
     }
 
+    pub(crate) fn other_instance(instance: &str, id: &str) -> Self {
+        Self::invalid(format!(
+            "Member {id} is already in the group, and cannot take the instance id {instance}."
+        ))
+    }
+
     /// FENCED_MEMBER_EPOCH with Kafka's message. `detail` is inserted into the message after the two epochs.
     pub(crate) fn fenced_epoch(kind: &str, epoch: i32, known: i32, detail: &str) -> Self {
         let wrong = if epoch > known { "greater" } else { "smaller" };
@@ -246,6 +252,16 @@ impl<A, C, T> Roster<A, C, T> {
             )),
             Some(_) => Ok(()),
         }
+    }
+
+    /// The owner of the instance id with which `id` joins. A member never gets another instance id, so this
+    /// is `id` itself if that is a member.
+    pub(crate) fn predecessor(&self, instance: &str, id: &str) -> Result<Option<&str>, Rejection> {
+        let owner = self.static_member(instance);
+        if owner != Some(id) && self.member(id).is_some() {
+            return Err(Rejection::other_instance(instance, id));
+        }
+        Ok(owner)
     }
 
     /// Whether the member id or the instance id belongs to a member.

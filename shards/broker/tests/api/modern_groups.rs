@@ -236,7 +236,8 @@ fn a_consumer_leaves_at_once_but_its_response_takes_10_ms() {
         assert_eq!(rig.request(1, &join).error_code, 0);
         let leave = rig.send(1, &ConsumerGroupHeartbeatRequest { member_epoch, ..join.clone() });
         // An instance id is free only after its member has left.
-        let successor = ConsumerGroupHeartbeatRequest { member_id: "next".into(), ..join };
+        let successor =
+            ConsumerGroupHeartbeatRequest { member_id: format!("after {member_epoch}").into(), ..join };
         assert_eq!(rig.request(1, &successor).error_code, 0);
         rig.pass(9);
         assert!(rig.take_response(leave).is_none());

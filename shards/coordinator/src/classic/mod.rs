@@ -524,7 +524,8 @@ impl Group {
         }
     }
 
-    /// DescribeGroups. Member metadata is only included for a stable group.
+    /// DescribeGroups. Only a stable group has member metadata and assignments: in a rebalance, eager members
+    /// have revoked theirs (KAFKA-21648).
     #[must_use]
     pub fn describe(&self) -> DescribedGroup<'static> {
         let protocol = if self.state == State::Stable { self.protocol.as_deref() } else { None };
@@ -534,7 +535,7 @@ impl Group {
             client_id: member.client_id.clone().into(),
             client_host: member.client_host.clone().into(),
             member_metadata: protocol.map_or(&[][..], |name| member.metadata_for(name)).to_vec().into(),
-            member_assignment: member.assignment.clone().into(),
+            member_assignment: protocol.map_or_default(|_| member.assignment.clone()).into(),
         });
         DescribedGroup {
             group_state: self.state_name().into(),

@@ -120,7 +120,6 @@ fn try_join(
     let info = match before {
         Some(before) => MemberInfo {
             instance_id: info.instance_id.or(before.instance_id),
-            rack_id: info.rack_id.or(before.rack_id),
             server_assignor: before.server_assignor,
             ..info
         },

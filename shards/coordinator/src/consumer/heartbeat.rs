@@ -304,7 +304,8 @@ fn response(
     }
 }
 
-/// The member's metadata. Fields that the request omits keep their previous values.
+/// The member's metadata. Fields that the request omits keep their previous values, but a join without a
+/// rack drops it.
 fn info(before: Option<&MemberInfo>, client: &Client, request: &Request) -> MemberInfo {
     let mut info = before.cloned().unwrap_or_else(member::empty_info);
     let update = |field: &mut Option<Cow<'static, str>>, new: &Option<Cow<'static, str>>| {
@@ -313,9 +314,11 @@ fn info(before: Option<&MemberInfo>, client: &Client, request: &Request) -> Memb
         }
     };
     update(&mut info.instance_id, &request.instance_id);
-    update(&mut info.rack_id, &request.rack_id);
     update(&mut info.server_assignor, &request.server_assignor);
     update(&mut info.subscribed_topic_regex, &request.subscribed_topic_regex);
+    if request.member_epoch == JOIN || request.rack_id.is_some() {
+        info.rack_id.clone_from(&request.rack_id);
+    }
     if request.rebalance_timeout_ms != -1 {
         info.rebalance_timeout_ms = request.rebalance_timeout_ms;
     }
@@ -340,12 +343,13 @@ fn check_membership(group: &Group, id: &str, request: &Request) -> Result<Option
     let epoch = request.member_epoch;
     match request.instance_id.as_deref() {
         Some(instance) if epoch == JOIN => {
-            let Some(old) = group.static_member(instance) else { return Ok(None) };
+            let Some(old) = group.predecessor(instance, id)? else { return Ok(None) };
             let is_classic = group.member(old).is_some_and(|info| info.classic_member_metadata.is_some());
             if is_classic || group.current(old).epoch == AWAY {
                 return Ok(Some(old.to_owned()));
             }
-            return Err(Rejection::unreleased_instance(instance, id, old));
+            // A fenced member rejoins under its id, and so does one whose first response was lost.
+            return if old == id { Ok(None) } else { Err(Rejection::unreleased_instance(instance, id, old)) };
         }
         None if epoch == JOIN => return Ok(None),
         Some(instance) => group.check_instance(instance, id)?,

@@ -70,6 +70,11 @@ pub fn plan_upgrade(
     let is_known =
         group.members.contains_key(id) || instance.is_some_and(|id| group.static_members.contains_key(id));
     heartbeat::check_capacity(group.members.len(), is_known, world.settings)?;
+    if let Some((member, instance)) = group.members.get(id).zip(instance)
+        && member.instance_id.as_deref() != Some(instance)
+    {
+        return Err(Rejection::other_instance(instance, id));
+    }
 
     let mut infos = Vec::new();
     let mut targets = Vec::new();
@@ -182,8 +187,10 @@ fn target(assignment: &[u8], topics: &dyn Topics) -> Result<Partitions, Unusable
         return Err(Unusable::HasUserData);
     }
     let topic = |topic: protocol::client::consumer_protocol_assignment::TopicPartition<'static>| {
-        let partitions: BTreeSet<i32> = topic.partitions.into_iter().collect();
-        Some((topics.named(&topic.topic)?.id, partitions))
+        // The topic may have been created again with fewer partitions (KAFKA-21649).
+        let known = topics.named(&topic.topic)?;
+        let existing = topic.partitions.into_iter().filter(|index| (0..known.partitions).contains(index));
+        Some((known.id, BTreeSet::from_iter(existing)))
     };
     Ok(assignment.assigned_partitions.into_iter().filter_map(topic).collect())
 }
@@ -196,10 +203,11 @@ struct Claim {
 
 /// A classic member's metadata and owned partitions, from its JoinGroup.
 fn info(member: &classic::Member, protocol: Option<&str>) -> Option<(MemberInfo, Claim)> {
-    // A group has no protocol before its first generation.
-    let is_selected = |known: &&JoinGroupRequestProtocol<'_>| protocol.is_none_or(|name| known.name == name);
-    let subscribed = member.protocols.iter().find(is_selected)?;
-    let subscription = embedded::subscription(&subscribed.metadata)?;
+    // The member's SyncGroup names the selected protocol, and is compared with its first (KAFKA-21719). In a
+    // rebalance the group may have selected none yet, or one that a new member lacks (KAFKA-21467).
+    let mut classic = classic_metadata(member.session_timeout_ms, &member.protocols);
+    classic.supported_protocols.sort_by_key(|known| protocol != Some(&*known.name));
+    let subscription = embedded::subscription(&classic.supported_protocols.first()?.metadata)?;
     let info = MemberInfo {
         instance_id: member.instance_id.clone().map(Cow::Owned),
         rack_id: subscription.rack_id.filter(|rack| !rack.is_empty()),
@@ -207,7 +215,7 @@ fn info(member: &classic::Member, protocol: Option<&str>) -> Option<(MemberInfo,
         client_host: Cow::Owned(member.client_host.clone()),
         subscribed_topic_names: member::in_order(subscription.topics),
         rebalance_timeout_ms: member.rebalance_timeout_ms,
-        classic_member_metadata: Some(classic_metadata(member.session_timeout_ms, &member.protocols)),
+        classic_member_metadata: Some(classic),
         ..member::empty_info()
     };
     Some((info, Claim { owned: subscription.owned_partitions, generation: subscription.generation_id }))

@@ -92,6 +92,8 @@ fn member(group: &Group, id: &str, info: &MemberInfo) -> Member<'static> {
         offsets.collect()
     };
     let current = group.current(id);
+    // The member runs a task until it reports the revocation (KAFKA-21182).
+    let running = BTreeSet::from_iter(current.assigned.keys().chain(current.revoking.keys()));
     let reported = group.task_offsets.get(id).cloned().unwrap_or_default();
     Member {
         member_id: owned(id),
@@ -109,7 +111,7 @@ fn member(group: &Group, id: &str, info: &MemberInfo) -> Member<'static> {
             .collect(),
         task_offsets: offsets(&reported.offsets),
         task_end_offsets: offsets(&reported.end_offsets),
-        assignment: assignment(current.assigned.keys()),
+        assignment: assignment(running.into_iter()),
         target_assignment: assignment(group.target(id).into_iter().flat_map(|target| target.iter())),
         is_classic: false,
     }

@@ -182,13 +182,14 @@ impl Group {
         !self.is_empty() && self.readers.contains_key(topic)
     }
 
-    /// The records that delete everything but the offsets, in Kafka's order.
+    /// The records that delete everything but the offsets. The metadata is last, since Kafka ignores the
+    /// tombstones after it.
     pub(crate) fn tombstones(&self, name: &str) -> Vec<Record> {
         let mut all: Vec<_> = self.ids().iter().flat_map(|id| records::member_tombstones(name, id)).collect();
         all.extend([
             records::assignment(name, None),
-            records::metadata(name, None),
             records::topology(name, None),
+            records::metadata(name, None),
         ]);
         all
     }

@@ -176,9 +176,10 @@ fn check_member(
     if epoch == JOIN {
         let max = world.settings.streams_members_count_max;
         modern::check_capacity(STREAMS, group.members().len(), group.has_either(id, instance), max)?;
-        return match instance.and_then(|instance| Some((instance, group.static_member(instance)?))) {
-            Some((_, old)) if group.current(old).epoch == AWAY => Ok(Some(old.to_owned())),
-            Some((instance, old)) if old != id => Err(Rejection::unreleased_instance(instance, id, old)),
+        let Some(instance) = instance else { return Ok(None) };
+        return match group.predecessor(instance, id)? {
+            Some(old) if group.current(old).epoch == AWAY => Ok(Some(old.to_owned())),
+            Some(old) if old != id => Err(Rejection::unreleased_instance(instance, id, old)),
             // A fenced member rejoins under its id, and so does one whose first response was lost.
             _ => Ok(None),
         };
@@ -209,13 +210,19 @@ fn choose_topology(group: &Group, request: &Request) -> Result<Arc<Topology>, Re
         // The topology record is missing from the log. UNKNOWN_MEMBER_ID makes the member rejoin and send the
         // topology again.
         (None, None) => Err(Rejection::unknown_member(&request.group_id, &request.member_id)),
-        (Some(own), Some(sent))
-            if sent.epoch > own.epoch
-                || sent.epoch == own.epoch
-                    && sent != **own
-                    && topology::unordered(&sent) != topology::unordered(own) =>
-        {
+        (Some(own), Some(sent)) if sent.epoch > own.epoch => {
             Err(Rejection::invalid("Topology updates are not supported yet."))
+        }
+        (Some(own), Some(sent))
+            if sent.epoch == own.epoch
+                && sent != **own
+                && topology::unordered(&sent) != topology::unordered(own) =>
+        {
+            let message = format!(
+                "The group has another topology in epoch {}. All of its members must run the same one.",
+                own.epoch
+            );
+            Err(Rejection::new(ErrorCode::StreamsInvalidTopologyEpoch, message))
         }
         (Some(own), _) => Ok(Arc::clone(own)),
     }
@@ -330,7 +337,6 @@ fn update_member(
     let name = &*request.group_id;
     let id = &*request.member_id;
     let group = groups.find::<Group>(name);
-    let was_member = group.is_some_and(|group| group.member(id).is_some());
     if let Some(held) = groups.held.get(name).filter(|_| group.is_none()) {
         held.tombstones(name).into_iter().for_each(|record| groups.put(record));
         groups.log(events::group_converted(name, CLASSIC, STREAMS));
@@ -339,21 +345,17 @@ fn update_member(
         groups.log(events::member_replaced(name, old, &Cause::by(events::REJOINED, sender(client, request))));
         membership::replace(groups, name, old, id);
     }
-    // If an existing member takes over another member's instance id, its previous tasks are left without an
-    // owner.
-    let has_switched = was_member && accepted.replaced.as_deref().is_some_and(|old| old != id);
     let before = groups.find::<Group>(name).and_then(|group| group.member(id)).cloned();
     let info = info(before.as_deref(), client, request);
     let reason = match before.as_deref() {
         None => Some(events::JOINED),
-        Some(before) if *before == info && !has_switched => return None,
+        Some(before) if *before == info => return None,
         // A restarted static member keeps its tasks, unless metadata that the assignor uses has changed.
         Some(before) => {
             let is_same = before.topology_epoch == info.topology_epoch
                 && (&before.rack_id, &before.process_id) == (&info.rack_id, &info.process_id)
                 && before.client_tags == info.client_tags;
-            (request.instance_id.is_none() || !is_same || has_switched)
-                .then_some("member changed its metadata")
+            (request.instance_id.is_none() || !is_same).then_some("member changed its metadata")
         }
     };
     let has_moved = request.member_epoch == JOIN && before.is_some_and(|it| it.process_id != info.process_id);
@@ -364,7 +366,8 @@ fn update_member(
     reason
 }
 
-/// The member's metadata. Fields that the request omits keep their previous values.
+/// The member's metadata. Fields that the request omits keep their previous values, but a join without a
+/// rack or an endpoint drops it.
 fn info(before: Option<&MemberInfo>, client: &Client, request: &Request) -> MemberInfo {
     let mut info = before.cloned().unwrap_or_else(|| MemberInfo {
         instance_id: None,
@@ -372,7 +375,6 @@ fn info(before: Option<&MemberInfo>, client: &Client, request: &Request) -> Memb
         ..MemberInfo::default()
     });
     info.instance_id = request.instance_id.clone().or(info.instance_id);
-    info.rack_id = request.rack_id.clone().or(info.rack_id);
     info.process_id = request.process_id.clone().unwrap_or(info.process_id);
     info.client_id = owned(&client.id);
     info.client_host = owned(&client.host);
@@ -381,6 +383,9 @@ fn info(before: Option<&MemberInfo>, client: &Client, request: &Request) -> Memb
     }
     if let Some(topology) = &request.topology {
         info.topology_epoch = topology.epoch;
+    }
+    if request.member_epoch == JOIN || request.rack_id.is_some() {
+        info.rack_id.clone_from(&request.rack_id);
     }
     if request.member_epoch == JOIN || request.user_endpoint.is_some() {
         let endpoint = request.user_endpoint.as_ref();

@@ -138,7 +138,7 @@ fn member_is_removed_after_its_session_timeout() {
             b heartbeat g
               b: Heartbeat (error_code=REBALANCE_IN_PROGRESS)
             b describe g
-              b: Describe (group_id=g group_state=PreparingRebalance protocol_type=consumer members=[(member_id=b-2 client_id=b client_host=/b member_assignment=t1)])
+              b: Describe (group_id=g group_state=PreparingRebalance protocol_type=consumer members=[(member_id=b-2 client_id=b client_host=/b)])
             wait 30000
               write GroupMetadata (group=g) (protocol_type=consumer generation=2 current_state_timestamp=67000)
             b describe g
@@ -523,7 +523,7 @@ fn members_can_commit_join_and_leave_during_a_rebalance() {
             c leave g
               c: Leave (members=[(member_id=c-3)])
             c describe g
-              c: Describe (group_id=g group_state=PreparingRebalance protocol_type=consumer members=[(member_id=a-1 client_id=a client_host=/a member_assignment=A), (member_id=b-2 client_id=b client_host=/b member_assignment=B)])
+              c: Describe (group_id=g group_state=PreparingRebalance protocol_type=consumer members=[(member_id=a-1 client_id=a client_host=/a), (member_id=b-2 client_id=b client_host=/b)])
             a commit g t:0=2
               write OffsetCommit (group=g topic=t) (offset=2 leader_epoch=-1 commit_timestamp=20000 expire_timestamp=-1)
               a: Commit (topics=[(name=t partitions=[()])])

@@ -72,10 +72,10 @@ fn a_classic_group_is_joined_by_a_member_of_kip_848() {
             a heartbeat g
               a: Heartbeat (error_code=REBALANCE_IN_PROGRESS)
             a describe g
-              a: Describe (group_id=g group_state=PreparingRebalance protocol_type=consumer members=[(member_id=a-1 client_id=a client_host=/a member_assignment=t)])
+              a: Describe (group_id=g group_state=PreparingRebalance protocol_type=consumer members=[(member_id=a-1 client_id=a client_host=/a)])
             restart
             a describe g
-              a: Describe (group_id=g group_state=PreparingRebalance protocol_type=consumer members=[(member_id=a-1 client_id=a client_host=/a member_assignment=t)])
+              a: Describe (group_id=g group_state=PreparingRebalance protocol_type=consumer members=[(member_id=a-1 client_id=a client_host=/a)])
         "#]],
     );
 }
@@ -205,7 +205,7 @@ fn classic_member_replaces_the_last_kip_848_member() {
             b sync g as=x
               b: Sync (error_code=ILLEGAL_GENERATION)
             b describe g
-              b: Describe (group_id=g group_state=PreparingRebalance protocol_type=consumer members=[(member_id=z8XQf28DQpu_QkEylj_gjQ group_instance_id=x client_id=b client_host=/b member_assignment=foo)])
+              b: Describe (group_id=g group_state=PreparingRebalance protocol_type=consumer members=[(member_id=z8XQf28DQpu_QkEylj_gjQ group_instance_id=x client_id=b client_host=/b)])
         "#]],
     );
 }

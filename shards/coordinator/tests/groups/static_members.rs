@@ -144,7 +144,7 @@ fn absent_static_member_stays_until_its_session_timeout() {
               a: Leave (members=[(member_id=x-1 group_instance_id=x)])
             wait 12000
             b describe g
-              b: Describe (group_id=g group_state=PreparingRebalance protocol_type=consumer members=[(member_id=y-2 group_instance_id=y client_id=b client_host=/b member_assignment=t1)])
+              b: Describe (group_id=g group_state=PreparingRebalance protocol_type=consumer members=[(member_id=y-2 group_instance_id=y client_id=b client_host=/b)])
             wait 12000
             c join g v=3
             wait 12000

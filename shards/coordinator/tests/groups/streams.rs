@@ -216,7 +216,6 @@ fn invalid_streams_heartbeats_change_nothing() {
     let mut host = stable();
     let count = host.log.len();
     for request in [
-        join_with("b", vec![subtopology("0", &["u"])]),
         Heartbeat { rebalance_timeout_ms: -1, ..join("b") },
         Heartbeat { topology: None, ..join("b") },
         Heartbeat { member_epoch: 2, ..join("a") },
@@ -330,7 +329,7 @@ fn an_empty_group_converts_between_classic_and_streams_with_its_offsets() {
     assert!(host.last_line("x beat g").contains("GROUP_ID_NOT_FOUND"));
     let from = host.log.len();
     host.run("x join g v=3");
-    assert_eq!(host.record_types(from), [-20, -17, -23, 2]);
+    assert_eq!(host.record_types(from), [-20, -23, -17, 2]);
     assert_eq!(beat(&mut host, join("a")), "GROUP_ID_NOT_FOUND");
     assert!(host.last_line("x fetch g t:0").contains("committed_offset=5"));
 }
@@ -573,4 +572,70 @@ fn a_topology_is_the_same_in_any_order_of_its_lists() {
     assert!(!is_admitted(|it| it.copartition_groups[0].source_topics.push(2)));
     assert!(!is_admitted(|it| it.repartition_source_topics[0].partitions = 2));
     assert!(!is_admitted(|it| it.state_changelog_topics[0].topic_configs[0].value = "2".into()));
+}
+
+#[test]
+fn another_topology_in_the_same_epoch_has_an_invalid_epoch() {
+    let mut host = stable();
+    let count = host.log.len();
+    let mut other = join_with("b", vec![subtopology("0", &["u"])]);
+    assert_eq!(beat(&mut host, other.clone()), "STREAMS_INVALID_TOPOLOGY_EPOCH");
+    other.topology.as_mut().unwrap().epoch = 1;
+    assert_eq!(beat(&mut host, other), "INVALID_REQUEST");
+    assert_eq!(host.log.len(), count);
+}
+
+#[test]
+fn only_a_join_drops_the_rack_of_a_streams_member() {
+    let with_instance =
+        |request| Heartbeat { instance_id: Some("i".into()), process_id: Some("p".into()), ..request };
+    for id in ["a", "b"] {
+        let mut host = Host::new(1);
+        beat(&mut host, with_instance(Heartbeat { rack_id: Some("east".into()), ..join("a") }));
+        beat(&mut host, with_instance(report("a", 2, &[0, 1, 2, 3], &[])));
+        assert!(describe(&mut host).contains("rack_id=east"));
+        beat(&mut host, with_instance(report("a", -2, &[], &[])));
+        assert_eq!(beat(&mut host, with_instance(join(id))), "3 [0, 1, 2, 3] []");
+        assert!(!describe(&mut host).contains("rack_id"));
+    }
+}
+
+#[test]
+fn join_cannot_give_a_streams_member_another_instance_id() {
+    let with_instance = |id: &'static str, request| Heartbeat { instance_id: Some(id.into()), ..request };
+    let mut host = stable();
+    beat(&mut host, with_instance("x", join("b")));
+    beat(&mut host, with_instance("y", join("c")));
+    beat(&mut host, with_instance("y", report("c", -2, &[], &[])));
+    let records_count = host.log.len();
+    for (member, instance) in [("a", "z"), ("a", "y"), ("b", "z"), ("b", "y"), ("c", "x")] {
+        assert_eq!(beat(&mut host, with_instance(instance, join(member))), "INVALID_REQUEST", "{member}");
+    }
+    assert_eq!(host.log.len(), records_count);
+}
+
+#[test]
+fn streams_group_describe_lists_tasks_until_they_are_revoked() {
+    let mut host = stable();
+    let tasks_of_first = |host: &mut Host| {
+        describe(host);
+        let Some(Response::StreamsDescribe(group)) = host.responses.pop() else { panic!("no response") };
+        let first = group.members.into_iter().find(|member| member.member_id == "a").unwrap();
+        Vec::from_iter(first.assignment.active_tasks.into_iter().map(|entry| entry.partitions))
+    };
+    beat(&mut host, join("b"));
+    assert_eq!(beat(&mut host, report("a", 2, &[0, 1, 2, 3], &[])), "2 [0, 1] []");
+    assert_eq!(tasks_of_first(&mut host), [[0, 1, 2, 3]]);
+    beat(&mut host, report("a", 2, &[0, 1], &[]));
+    assert_eq!(tasks_of_first(&mut host), [[0, 1]]);
+}
+
+/// Kafka drops the group at the tombstone of its epoch, and then cannot release the topology's topics.
+#[test]
+fn the_topology_of_a_streams_group_is_deleted_before_its_epoch() {
+    let mut host = stable();
+    beat(&mut host, report("a", -1, &[], &[]));
+    let from = host.log.len();
+    host.run("admin delete g");
+    assert_eq!(host.record_types(from), [-20, -23, -17]);
 }
