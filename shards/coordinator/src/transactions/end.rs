@@ -2,7 +2,7 @@
 //!
 //! The prepare record decides the outcome. The response waits briefly for the markers, so that the next
 //! transaction can start at once. Up to v4 the producer keeps its epoch. From v5 on every EndTxn bumps it
-//! (KIP-890), which distinguishes a retry from the next transaction's EndTxn and allows aborting an empty
+//! (KIP-890), which distinguishes a retry from the next transaction's EndTxn and allows ending an empty
 //! transaction.
 
 use protocol::client::end_txn::{EndTxnRequest, EndTxnResponse};
@@ -139,13 +139,12 @@ impl Transaction {
                 Err(ErrorCode::ProducerFenced)
             }
             (State::Ongoing, _) => self.plan_decision(world, request.committed),
-            // Aborting an empty transaction is allowed, since the producer cannot know whether any of its
-            // Produce requests started the transaction.
-            (State::Empty, false) => self.plan_decision(world, false),
-            (State::CompleteCommit | State::CompleteAbort, false) if !is_retry => {
-                self.plan_decision(world, false)
-            }
-            _ => Err(ErrorCode::InvalidTxnState),
+            _ if is_retry => Err(ErrorCode::InvalidTxnState),
+            // The record that began the transaction may be lost. Its batches are then aborted (`resolve.rs`),
+            // so the producer must not learn that it has committed.
+            (_, true) if self.is_loaded && world.settings.may_lack_records => Err(ErrorCode::InvalidTxnState),
+            // The transaction is empty. A producer cannot know whether any of its Produce requests began it.
+            _ => self.plan_decision(world, request.committed),
         }
     }
 

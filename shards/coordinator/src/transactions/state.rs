@@ -7,7 +7,7 @@
 //! ```text
 //! Empty --add--> Ongoing --decide--> PrepareCommit or PrepareAbort --complete--> Complete{Commit,Abort}
 //!   ^  \                                  ^                                        |    |    |
-//!   |   `--------decide (abort)-----------+----------------------------------------'    |    `-add-> Ongoing
+//!   |   `--------decide (empty)-----------+----------------------------------------'    |    `-add-> Ongoing
 //!   `--renew, rotate--------------------------------------------------------------------'
 //! ```
 
@@ -44,10 +44,12 @@ pub struct Transaction {
     pub next_producer_id: ProducerId,
     /// -1 until the first InitProducerId.
     pub producer_epoch: ProducerEpoch,
-    /// The epoch before the last bump. As in Kafka, it is not stored in the log.
+    /// The epoch before the last bump. It is stored from `transaction.version` 1 on (KAFKA-20357).
     pub last_producer_epoch: ProducerEpoch,
     /// The producer's own EndTxn decided the last transaction. It is not stored in the log.
     pub is_ended_by_producer: bool,
+    /// This state was read from the log, and the coordinator has made no transition since.
+    pub is_loaded: bool,
     pub timeout_ms: i32,
     /// The transaction's partitions; once it is prepared, only those that still lack their marker.
     pub partitions: BTreeMap<String, BTreeSet<i32>>,
@@ -112,6 +114,7 @@ impl Transaction {
             producer_epoch: ProducerEpoch::NONE,
             last_producer_epoch: ProducerEpoch::NONE,
             is_ended_by_producer: false,
+            is_loaded: false,
             timeout_ms: 0,
             partitions: BTreeMap::new(),
             started: Timestamp::NONE,
@@ -153,6 +156,7 @@ impl Transaction {
         Self {
             state,
             previous_producer_id: self.producer_id,
+            is_loaded: false,
             updated: now,
             partitions: BTreeMap::new(),
             ..*self
@@ -225,7 +229,7 @@ impl Transaction {
         step
     }
 
-    /// Moves to PrepareCommit or PrepareAbort. A transaction that has not started can only be aborted.
+    /// Moves to PrepareCommit or PrepareAbort. From version 2 on, the transaction may be empty.
     #[must_use]
     pub fn decided(
         &self,
@@ -235,7 +239,7 @@ impl Transaction {
         now: Timestamp,
     ) -> Self {
         assert!(!self.state.is_prepared(), "nothing is decided twice");
-        assert!(self.state == State::Ongoing || !is_committed, "only an ongoing transaction commits");
+        assert!(self.state == State::Ongoing || version >= 2, "an empty transaction needs its own epoch");
         let mut step = self.step(if is_committed { State::PrepareCommit } else { State::PrepareAbort }, now);
         if self.state != State::Ongoing {
             step.started = now;
@@ -289,8 +293,9 @@ impl Transaction {
             previous_producer_id: ProducerId(value.previous_producer_id),
             next_producer_id: ProducerId(value.next_producer_id),
             producer_epoch: ProducerEpoch(value.producer_epoch),
-            last_producer_epoch: ProducerEpoch::NONE,
+            last_producer_epoch: ProducerEpoch(value.last_producer_epoch),
             is_ended_by_producer: false,
+            is_loaded: true,
             timeout_ms: value.transaction_timeout_ms,
             partitions,
             started: Timestamp(value.transaction_start_timestamp_ms),
@@ -319,6 +324,7 @@ impl Transaction {
         if version >= 1 {
             value.previous_producer_id = self.previous_producer_id.0;
             value.next_producer_id = self.next_producer_id.0;
+            value.last_producer_epoch = self.last_producer_epoch.0;
             value.client_transaction_version = self.version;
         }
         let key = TransactionLogKey { transactional_id: id.to_owned().into() };

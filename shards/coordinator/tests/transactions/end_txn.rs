@@ -49,8 +49,9 @@ fn end_txn_bumps_the_producer_epoch() {
             a commit x epoch=1
               a: INVALID_TXN_STATE
             a commit x
-              write x CompleteAbort 1000/2
-              a: INVALID_TXN_STATE
+              write x PrepareCommit 1000/3
+              a: 1000/3
+              write x CompleteCommit 1000/3
         "#]],
     );
 }
@@ -104,7 +105,7 @@ fn end_txn_before_v5_keeps_the_producer_epoch() {
 }
 
 #[test]
-fn end_txn_can_only_abort_an_empty_transaction() {
+fn only_end_txn_v5_can_end_an_empty_transaction() {
     check(
         "a init x
          a commit x
@@ -118,18 +119,19 @@ fn end_txn_can_only_abort_an_empty_transaction() {
               write x Empty 1000/0
               a: 1000/0
             a commit x
-              write x Empty 1000/0
-              a: INVALID_TXN_STATE
-            a abort x
-              write x PrepareAbort 1000/1
+              write x PrepareCommit 1000/1
               a: 1000/1
-              write x CompleteAbort 1000/1
+              write x CompleteCommit 1000/1
             a abort x
               write x PrepareAbort 1000/2
               a: 1000/2
               write x CompleteAbort 1000/2
+            a abort x
+              write x PrepareAbort 1000/3
+              a: 1000/3
+              write x CompleteAbort 1000/3
             a abort x v=4
-              write x CompleteAbort 1000/2
+              write x CompleteAbort 1000/3
               a: -1/-1
             b init y
               write y Empty 1001/0
@@ -326,25 +328,29 @@ fn a_retried_abort_succeeds_after_lost_responses_rollbacks_reloads_and_timeouts(
     }
 }
 
-/// An intended difference from Kafka 4.4 (KAFKA-21181). The transaction may have begun at a successor that
-/// this coordinator has not heard of. The write then fails, and the host responds with NOT_COORDINATOR.
+/// The transaction may have begun at a successor that this coordinator has not heard of (KAFKA-21181). The
+/// write then fails, and the host responds with NOT_COORDINATOR.
 #[test]
-fn commit_without_a_transaction_is_rejected_only_after_a_write() {
-    for previous in ["wait 1", "a commit x", "a abort x"] {
+fn commit_of_an_empty_transaction_bumps_the_epoch() {
+    for (previous, epoch) in [("wait 1", 0), ("a commit x", 1), ("a abort x", 1), ("restart", 0)] {
         let mut host = crate::script::Host::new();
         host.run("a init x");
-        if previous != "wait 1" {
+        if epoch > 0 {
             host.run("a add x t:0");
         }
         host.run(previous);
-        let state = host.text.lines().rfind(|line| line.starts_with("  write")).expect("a record").to_owned();
         host.run("a commit x");
-        let expected = format!("a commit x\n{state}\n  a: INVALID_TXN_STATE\n");
+        let next = format!("1000/{}", epoch + 1);
+        let expected =
+            format!("write x PrepareCommit {next}\n  a: {next}\n  write x CompleteCommit {next}\n");
         assert!(host.text.ends_with(&expected), "{}", host.text);
+        host.run("restart");
+        host.run(&format!("a commit x epoch={epoch}"));
+        assert!(host.text.ends_with(&format!("  a: {next}\n")), "{}", host.text);
     }
 }
 
-/// The same for requests that follow a whole transaction at the successor, or have no epoch to tell it by.
+/// A request may also follow a whole transaction at the successor, or have no epoch to tell it by.
 #[test]
 fn end_txn_that_may_be_of_a_later_transaction_gets_its_response_only_after_a_write() {
     for (previous, end, response) in [
@@ -361,4 +367,16 @@ fn end_txn_that_may_be_of_a_later_transaction_gets_its_response_only_after_a_wri
         assert!(host.text.ends_with(&format!("{state}\n  a: {response}\n")), "{}", host.text);
         assert!(host.text.rfind(&state) > host.text.rfind(end), "{}", host.text);
     }
+}
+
+#[test]
+fn transaction_whose_first_record_a_power_loss_may_have_taken_is_not_committed() {
+    let mut host = crate::script::Host::new();
+    host.settings.may_lack_records = true;
+    ["a init x", "hold", "a add x t:0", "restart", "let", "a commit x"]
+        .into_iter()
+        .for_each(|line| host.run(line));
+    assert!(host.text.ends_with("  write x Empty 1000/0\n  a: INVALID_TXN_STATE\n"), "{}", host.text);
+    ["a abort x", "a commit x"].into_iter().for_each(|line| host.run(line));
+    assert!(host.text.ends_with("  a: 1000/2\n  write x CompleteCommit 1000/2\n"), "{}", host.text);
 }

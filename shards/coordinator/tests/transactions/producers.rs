@@ -361,3 +361,16 @@ fn rotated_producer_id_must_retry_until_markers_are_written() {
         "#]],
     );
 }
+
+#[test]
+fn epoch_bump_is_retried_after_a_reload() {
+    for (before, epoch) in [("wait 1", 0), ("a init x again", 1)] {
+        let mut host = crate::script::Host::new();
+        ["a init x", before, "a init x again", "restart"].into_iter().for_each(|line| host.run(line));
+        host.run(&format!("a init x again epoch={epoch}"));
+        assert!(host.text.ends_with(&format!("  a: 1000/{}\n", epoch + 1)), "{}", host.text);
+        ["b init x", "restart"].into_iter().for_each(|line| host.run(line));
+        host.run("a init x again");
+        assert!(host.text.ends_with("  a: PRODUCER_FENCED\n"), "{}", host.text);
+    }
+}

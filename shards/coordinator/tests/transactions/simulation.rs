@@ -454,6 +454,7 @@ impl Partition {
 fn seen(transactions: &Transactions, id: &str) -> Option<Transaction> {
     let mut held = transactions.get(id)?.clone();
     held.last_producer_epoch = ProducerEpoch::NONE;
+    held.is_loaded = false;
     held.is_ended_by_producer = false;
     if held.state.is_prepared() {
         held.partitions.clear();

@@ -86,7 +86,7 @@ impl Transactions {
             && matches!(
                 (was, state, producer.1 - earlier.1),
                 ("" | "Empty" | "CompleteCommit" | "CompleteAbort", "Empty", 1)
-                    | ("Empty" | "CompleteCommit" | "CompleteAbort", "PrepareAbort", 1)
+                    | ("Empty" | "CompleteCommit" | "CompleteAbort", "PrepareCommit" | "PrepareAbort", 1)
                     | ("Empty" | "Ongoing" | "CompleteCommit" | "CompleteAbort", "Ongoing", 0)
                     | ("Ongoing", "PrepareCommit" | "PrepareAbort", 0 | 1)
                     | ("PrepareCommit", "CompleteCommit", 0)
