@@ -420,3 +420,27 @@ fn every_share_group_state_api_requires_cluster_action() {
     assert_eq!((codes, summary(&mut rig, 0).0), ([31; 3], 31));
     assert_eq!((read(&mut rig, 0), log(&rig)), ("error 31".to_owned(), String::new()));
 }
+
+#[test]
+fn a_late_copy_of_an_initialization_keeps_the_progress() {
+    let mut rig = rig(&[]);
+    assert_eq!(initialize(&mut rig, 0, 3, -1), 0);
+    assert_eq!(write(&mut rig, (3, 0), (4, 1), &[(6, 6, 2, 1)]), 0);
+    assert_eq!(initialize(&mut rig, 0, 3, -1), 0);
+    assert_eq!(read(&mut rig, 0), "4 6-6:2x1");
+    // The group coordinator of Kafka 4.4 resets offsets in the same epoch.
+    assert_eq!(initialize(&mut rig, 0, 3, 2), 0);
+    assert_eq!(read(&mut rig, 0), "2");
+    assert_eq!(initialize(&mut rig, 0, 4, -1), 0);
+    assert_eq!(read(&mut rig, 0), "-1");
+}
+
+#[test]
+fn a_write_with_an_invalid_state_batch_changes_nothing() {
+    let mut rig = rig(&[]);
+    assert_eq!(initialize(&mut rig, 0, 3, 0), 0);
+    for invalid in [(-1, 5, 2, 1), (6, 5, 2, 1), (5, 5, 5, 1), (5, 5, -1, 1), (5, 5, 2, -1)] {
+        assert_eq!(write(&mut rig, (3, 0), (1, 0), &[(2, 2, 2, 1), invalid]), 42, "{invalid:?}");
+    }
+    assert_eq!(read(&mut rig, 0), "0");
+}

@@ -179,6 +179,10 @@ impl ShareStates {
         if state_epoch.is_some_and(i32::is_negative) {
             return Err(Response::invalid("The state epoch is negative."));
         }
+        if matches!(&operation, Operation::Write(change) if !change.batches.iter().all(StateBatch::is_valid))
+        {
+            return Err(Response::invalid("A state batch has invalid offsets, delivery count or state."));
+        }
         let entry = self.entries.get(&key);
         if let Some(entry) = entry {
             if leader_epoch.is_some_and(|epoch| epoch < entry.leader_epoch_max) {
@@ -200,6 +204,13 @@ impl ShareStates {
             (Operation::Delete, Some(_)) => {
                 self.deleted.insert(&key);
                 (Record::Tombstone(key), PartitionState::default())
+            }
+            // A late copy would erase the progress (KAFKA-21516). With a start offset it may be a reset, for
+            // which Kafka 4.4's group coordinator keeps the epoch.
+            (Operation::Initialize { state_epoch, start_offset: -1 }, Some(entry))
+                if state_epoch == entry.current.state.state_epoch =>
+            {
+                return Ok(PartitionState::default());
             }
             (Operation::Initialize { state_epoch, start_offset }, entry) => {
                 let delivery_complete_count = if start_offset == -1 { -1 } else { 0 };

@@ -43,6 +43,15 @@ pub struct StateBatch {
     pub delivery_count: i16,
 }
 
+impl StateBatch {
+    /// Kafka's states are 0 (available) to 4 (archived). Its leaders cannot load a partition with another.
+    pub(super) fn is_valid(&self) -> bool {
+        (0..=self.last_offset).contains(&self.first_offset)
+            && self.delivery_count >= 0
+            && (0..=4).contains(&self.delivery_state)
+    }
+}
+
 /// Maps a slice of state batches to a vector of another type with the same fields. Each message schema
 /// generates its own state batch type.
 #[macro_export]
