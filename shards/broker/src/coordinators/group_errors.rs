@@ -4,6 +4,7 @@ pub use coordinator::errors::{replace_with_error, to_request, uncommitted, unfet
 use coordinator::{Request, Response, checks};
 use protocol::ErrorCode;
 
+use super::any::AnyResponse;
 use super::world;
 use crate::node::Node;
 
@@ -15,6 +16,19 @@ pub fn from_append_error(code: ErrorCode) -> ErrorCode {
             ErrorCode::CoordinatorNotAvailable
         }
         ErrorCode::NotLeaderOrFollower | ErrorCode::KafkaStorageError => ErrorCode::NotCoordinator,
+        code => code,
+    }
+}
+
+/// The error that replaces `response`. Only a commit has one for a write that is too large (KAFKA-21583).
+#[must_use]
+pub fn for_response(response: &AnyResponse, code: ErrorCode) -> ErrorCode {
+    let is_commit = matches!(response, AnyResponse::Group(response)
+        if matches!(**response, Response::Commit(_) | Response::CommitInTransaction(_)));
+    match code {
+        ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge if is_commit => {
+            ErrorCode::InvalidCommitOffsetSize
+        }
         ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge => ErrorCode::UnknownServerError,
         code => code,
     }

@@ -425,6 +425,7 @@ impl Served {
     /// Replaces the coordinator's response with an error and sends it.
     fn reject(&mut self, turn: &mut Turn<'_>, number: RequestId, response: AnyResponse, code: ErrorCode) {
         let version = self.requests.get(&number).map_or(0, |requests| requests.version);
+        let code = group_errors::for_response(&response, code);
         self.respond(turn, number, response.into_error(version, code));
     }
 

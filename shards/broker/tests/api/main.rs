@@ -32,6 +32,7 @@ mod modern_groups;
 mod new_logs;
 mod newest_image;
 mod offsets;
+mod oversized_commits;
 mod partition_deletion;
 mod placement;
 mod placement_across_restarts;
