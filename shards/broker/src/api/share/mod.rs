@@ -100,11 +100,12 @@ pub fn fetch(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         keys.dedup();
     }
     let limits = [request.max_wait_ms, request.min_bytes, request.max_bytes, request.max_records];
-    if (request.is_renew_ack && limits != [0; 4]) || (epoch == 0 && !wait.unsent.is_empty()) {
+    if request.max_records < 0
+        || !(0..=1).contains(&request.share_acquire_mode)
+        || (request.is_renew_ack && limits != [0; 4])
+        || (epoch == 0 && !wait.unsent.is_empty())
+    {
         return response::reject(cx, ErrorCode::InvalidRequest);
-    }
-    if !(0..=1).contains(&request.share_acquire_mode) {
-        return response::reject(cx, ErrorCode::UnknownServerError);
     }
     if !wait.is_final && request.max_records > 0 {
         let mut bytes_max =

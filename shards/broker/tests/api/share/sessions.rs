@@ -79,13 +79,15 @@ fn only_the_first_share_fetch_response_lists_partitions_without_records_or_error
 fn invalid_share_fetch_requests_get_kafkas_error_codes() {
     let mut rig = started(&[]);
     type Change = fn(&mut ShareFetchRequest<'static>);
-    let cases: [(Change, &str); 8] = [
+    let cases: [(Change, &str); 10] = [
         (|it| it.group_id = None, "error 42"),
         (|it| it.member_id = None, "error 42"),
         (|it| it.member_id = Some("m".repeat(40).into()), "error 42"),
         (|it| it.is_renew_ack = true, "error 42"),
         (|it| it.topics[0].partitions[0].acknowledgement_batches.push(Default::default()), "error 42"),
-        (|it| it.share_acquire_mode = 7, "error -1"),
+        (|it| it.share_acquire_mode = 7, "error 42"),
+        (|it| it.share_acquire_mode = -1, "error 42"),
+        (|it| it.max_records = -1, "error 42"),
         (|it| it.topics[0].topic_id = uuid(9), "!100"),
         (|it| it.group_id = Some("absent".into()), "!-1"),
     ];
