@@ -79,6 +79,11 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         },
         _ => match GetTelemetrySubscriptionsRequest::decode(reader, version) {
             Ok(request) if request.client_instance_id.is_zero() => Uuid::random(&mut cx.node.rng),
+            // No push could use this reserved id.
+            Ok(request) if request.client_instance_id == Uuid::METADATA_TOPIC => {
+                let error_code = ErrorCode::InvalidRequest.code();
+                return cx.respond(GetTelemetrySubscriptionsResponse { error_code, ..Default::default() });
+            }
             Ok(request) => request.client_instance_id,
             Err(_) => return Outcome::MALFORMED,
         },
@@ -317,7 +322,6 @@ impl ClientInstance {
         if self.is_over {
             return ErrorCode::InvalidRequest;
         }
-        self.is_over = request.terminating;
         // The first push after a subscription may be early, because clients add jitter.
         let may = self.asked_at > self.pushed_at || self.is_due(now, self.pushed_at);
         if may {
@@ -336,6 +340,8 @@ impl ClientInstance {
         if request.metrics.len() > size_max.max(0) as usize {
             return ErrorCode::TelemetryTooLarge;
         }
+        // A client whose final push was rejected may repeat it (KAFKA-20898).
+        self.is_over = request.terminating;
         ErrorCode::None
     }
 }

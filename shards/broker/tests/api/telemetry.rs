@@ -212,3 +212,25 @@ fn a_hostile_client_stays_within_the_telemetry_memory_budget() {
     }
     assert_eq!(dropped(&rig), (0, 30 + 2 * 19));
 }
+
+#[test]
+fn a_rejected_final_push_does_not_lock_the_client_out() {
+    let last = || PushTelemetryRequest { terminating: true, ..Default::default() };
+    let large = PushTelemetryRequest { metrics: vec![0; (1 << 20) + 1].into(), ..last() };
+    let unreadable = PushTelemetryRequest { compression_type: 9, ..last() };
+    for (id_change, request, code) in [(1, last(), 117), (0, unreadable, 76), (0, large, 118)] {
+        let mut rig = Rig::shards(&[]);
+        let conn = rig.connect(0, PLAIN);
+        let id = get_subscriptions(&mut rig, conn, uuid(1)).subscription_id;
+        assert_eq!(push_with(&mut rig, conn, id ^ id_change, request), code);
+        assert_eq!(push_with(&mut rig, conn, id, last()), 0);
+        assert_eq!(push_with(&mut rig, conn, id, last()), 42);
+    }
+}
+
+#[test]
+fn a_reserved_client_instance_id_gets_no_subscription() {
+    let mut rig = Rig::shards(&[]);
+    let conn = rig.connect(0, PLAIN);
+    assert_eq!(get_subscriptions(&mut rig, conn, Uuid::METADATA_TOPIC).error_code, 42);
+}
