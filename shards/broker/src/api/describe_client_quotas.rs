@@ -1,7 +1,8 @@
 //! DescribeClientQuotas, versions 0 and 1 (KIP-546).
 //!
 //! Returns the quotas that match a filter on users, client ids and IP addresses. A component matches an exact
-//! name, the default, or any name. A strict filter excludes entities with further components.
+//! name, the default, or any name. A strict filter excludes entities with further components. Entities and
+//! values are in the order of Kafka's hash maps, as far as that does not depend on the order of past changes.
 //!
 //! Versions: 1 flexible.
 
@@ -11,6 +12,8 @@ use std::sync::Arc;
 
 use bytes::BytesMut;
 use metadata::access::QuotaEntity;
+use metadata::config::java;
+use metadata::image::QuotaMap;
 use protocol::ErrorCode;
 use protocol::client::describe_client_quotas::{
     ComponentData, DescribeClientQuotasRequest, DescribeClientQuotasResponse, EntityData, EntryData,
@@ -43,17 +46,40 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let throttle_time_ms = cx.client.throttle_ms();
     // The scan runs in a job because thousands of users may each have a quota.
     cx.respond_from_job(JobQueue::Compute, move |_, out, version| {
-        let found = image.quotas.iter().filter(|(entity, _)| filter.matches(entity));
-        let entries = found.map(|(entity, quotas)| EntryData {
+        let mut found = Vec::from_iter(image.quotas.iter().filter(|(entity, _)| filter.is_candidate(entity)));
+        let buckets = buckets_for(found.len());
+        found.retain(|(entity, _)| filter.matches(entity));
+        found.sort_by_cached_key(|(entity, _)| hash(entity) as usize % buckets);
+        let entries = found.into_iter().map(|(entity, quotas)| EntryData {
             entity: entity.parts().iter().map(of_part).collect(),
-            values: quotas
-                .iter()
-                .map(|(key, value)| ValueData { key: Cow::Borrowed(key), value: *value })
-                .collect(),
+            values: values(quotas),
         });
         let entries = Some(entries.collect());
         DescribeClientQuotasResponse { throttle_time_ms, entries, ..Default::default() }.encode(out, version)
     })
+}
+
+fn values(quotas: &QuotaMap) -> Vec<ValueData<'_>> {
+    let values = quotas.iter().map(|(key, value)| ValueData { key: Cow::Borrowed(key), value: *value });
+    let mut values = Vec::from_iter(values);
+    // Kafka copies them from a map of the default size, whose order holds within a bucket.
+    for buckets in [java::buckets_grown_to(quotas.len()), buckets_for(quotas.len())] {
+        java::sort_as_hash_map(&mut values, buckets, |value| &value.key);
+    }
+    values
+}
+
+/// The buckets of the smallest Java hash map with this many entries.
+fn buckets_for(count: usize) -> usize {
+    (count * 4).div_ceil(3).next_power_of_two()
+}
+
+/// What a Java hash map makes of `ClientQuotaEntity.hashCode`.
+fn hash(entity: &QuotaEntity) -> u32 {
+    let parts = entity.parts().iter();
+    let codes = parts.map(|(kind, name)| java::hash_code(kind) ^ name.as_deref().map_or(0, java::hash_code));
+    let code = codes.fold(31, u32::wrapping_add);
+    code ^ (code >> 16)
 }
 
 fn of_part((kind, name): &(String, Option<String>)) -> EntityData<'_> {
@@ -117,14 +143,26 @@ impl Filter {
         Ok(Self { parts, is_strict: request.strict })
     }
 
+    /// Whether Kafka's map of results starts out with the entity: it matches the first exact component, or
+    /// else the first of all.
+    fn is_candidate(&self, entity: &QuotaEntity) -> bool {
+        let first = self.parts.iter().min_by_key(|(_, wanted)| matches!(wanted, NameMatch::Any));
+        first.is_none_or(|(kind, wanted)| wanted.matches(entity, kind))
+    }
+
     fn matches(&self, entity: &QuotaEntity) -> bool {
         if self.is_strict && entity.parts().len() != self.parts.len() {
             return false;
         }
-        self.parts.iter().all(|(kind, wanted)| match (entity.get(kind), wanted) {
-            (Some(name), NameMatch::Exactly(exactly)) => name == exactly.as_deref(),
-            (Some(_), NameMatch::Any) => true,
-            (None, _) => false,
+        self.parts.iter().all(|(kind, wanted)| wanted.matches(entity, kind))
+    }
+}
+
+impl NameMatch {
+    fn matches(&self, entity: &QuotaEntity, kind: &str) -> bool {
+        entity.get(kind).is_some_and(|name| match self {
+            Self::Exactly(exactly) => name == exactly.as_deref(),
+            Self::Any => true,
         })
     }
 }

@@ -148,7 +148,9 @@ fn quotas(rig: &mut Rig, is_strict: bool, parts: &[Part]) -> Result<String, i16>
         let values = entry.values.iter().map(|value| value.value.to_string());
         format!("{}:{}", entity.collect::<Vec<_>>().join("+"), values.collect::<Vec<_>>().join(","))
     });
-    Ok(shown.collect::<Vec<_>>().join(" "))
+    let mut shown = Vec::from_iter(shown);
+    shown.sort();
+    Ok(shown.join(" "))
 }
 
 #[test]
@@ -167,14 +169,14 @@ fn describe_client_quotas_filters_by_name_default_and_type() {
         quota(&[("user", Some("anna")), ("client-id", Some("c"))], 3.0),
         quota(&[("ip", None)], 4.0),
     ]);
-    let all = "client-id=c+user=anna:3 ip=default:4 user=default:2 user=anna:1";
+    let all = "client-id=c+user=anna:3 ip=default:4 user=anna:1 user=default:2";
     let cases: [(bool, &[Part], Result<&str, i16>); 12] = [
         (false, &[], Ok(all)),
         (true, &[], Ok("")),
         (false, &[("user", 0, Some("anna"))], Ok("client-id=c+user=anna:3 user=anna:1")),
         (true, &[("user", 0, Some("anna"))], Ok("user=anna:1")),
         (true, &[("user", 1, None)], Ok("user=default:2")),
-        (true, &[("user", 2, None)], Ok("user=default:2 user=anna:1")),
+        (true, &[("user", 2, None)], Ok("user=anna:1 user=default:2")),
         (true, &[("user", 2, None), ("client-id", 0, Some("c"))], Ok("client-id=c+user=anna:3")),
         (false, &[("user", 0, None)], Err(42)),
         (false, &[("user", 1, Some("anna"))], Err(42)),

@@ -39,6 +39,7 @@ mod placement_across_restarts;
 mod power_loss;
 mod produce_order;
 mod producers;
+mod quota_order;
 mod quotas;
 mod remote_reads;
 mod scaling;
