@@ -108,7 +108,7 @@ impl Wait {
             Self::Window(..) => Some(Awaited::Requested),
             Self::Groups(_) | Self::ShareOffsets(_) => Some(Awaited::GroupCoordinator),
             Self::Stream(stream) => (stream.reader.unsent > 0).then_some(Awaited::Client),
-            Self::Forward(_) | Self::ProducerId(_) => Some(Awaited::Controller),
+            Self::Forward(_) | Self::ProducerId(_) | Self::CoordinatorTopic(_) => Some(Awaited::Controller),
             Self::Session(..) | Self::Alteration(..) | Self::Body(_) => None,
             Self::Subscription(..) | Self::Pushed(_) | Self::ReadOnlyQueue(..) => None,
         };

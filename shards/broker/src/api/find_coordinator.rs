@@ -2,7 +2,8 @@
 //!
 //! The coordinator is the leader of the key's partition: in `__consumer_offsets` for a group, in
 //! `__transaction_state` for a transactional id, and in `__share_group_state` for a share-partition. The
-//! first request creates the topic. Until it exists, the response is COORDINATOR_NOT_AVAILABLE.
+//! first request creates the topic, and waits for it briefly, which Kafka does not. Without the topic, the
+//! response is COORDINATOR_NOT_AVAILABLE.
 //!
 //! Versions: 1 key types (KIP-98); 3 flexible; 4 several keys (KIP-699); 5 transactions of version 2
 //! (KIP-890); 6 share groups (KIP-932).
@@ -15,10 +16,12 @@ use metadata::cluster::Endpoint;
 use protocol::client::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
-use protocol::{BrokerId, ErrorCode};
+use protocol::{BrokerId, ErrorCode, Mono};
 
+use super::waiting::Wait;
 use super::{Cx, Outcome};
 use crate::coordinators;
+use crate::messages::request_head::RequestHead;
 
 /// The kinds of coordinators.
 mod kind {
@@ -30,14 +33,50 @@ mod kind {
 /// Where a coordinator is.
 type Location = (BrokerId, Endpoint);
 
+/// How often a waiting request looks for its topic.
+const CHECK_INTERVAL_MS: i64 = 5;
+
+/// A request that waits for the coordinators' topic to be created.
+pub struct Pending {
+    pub head: RequestHead,
+    /// When it looks for the topic again.
+    pub check_at: Mono,
+    topic: &'static str,
+    body: BytesMut,
+}
+
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
+    let mut missing = None;
+    let Some(response) = response(cx, &body, &mut missing) else { return Outcome::MALFORMED };
+    let Some(topic) = missing else { return cx.respond(response) };
+    cx.auto_create.request(cx.node, None, &[topic], cx.effects);
+    if !cx.auto_create.may_await(cx.now.mono, topic) {
+        return cx.respond(response);
+    }
+    let check_at = cx.now.mono.after_ms(CHECK_INTERVAL_MS);
+    cx.wait(Wait::CoordinatorTopic(Box::new(Pending { head: cx.head, check_at, topic, body })))
+}
+
+/// Responds if the topic exists by now, or will not soon.
+pub fn resume(cx: &mut Cx<'_>, mut pending: Box<Pending>) -> Outcome {
+    if cx.node.topic_named(pending.topic).is_none() && cx.auto_create.may_await(cx.now.mono, pending.topic) {
+        pending.check_at = cx.now.mono.after_ms(CHECK_INTERVAL_MS);
+        return cx.wait(Wait::CoordinatorTopic(pending));
+    }
+    response(cx, &pending.body, &mut None).map_or(Outcome::MALFORMED, |response| cx.respond(response))
+}
+
+/// The response to a well-formed request. `missing` gets the topic if an authorized key lacks it.
+fn response<'a>(
+    cx: &Cx<'_>,
+    body: &'a [u8],
+    missing: &mut Option<&'static str>,
+) -> Option<FindCoordinatorResponse<'a>> {
     let version = cx.head.version;
-    let Ok(request) = FindCoordinatorRequest::decode(&mut Reader::new(&body), version) else {
-        return Outcome::MALFORMED;
-    };
+    let request = FindCoordinatorRequest::decode(&mut Reader::new(body), version).ok()?;
     let kind = request.key_type;
     if version < 4 {
-        let response = match find(cx, kind, &request.key) {
+        let response = match find(cx, kind, &request.key, missing) {
             Ok((id, endpoint)) => FindCoordinatorResponse {
                 // On success, Kafka returns the error code's name as the error message.
                 error_message: Some(Cow::Borrowed("NONE")),
@@ -54,13 +93,13 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 ..Default::default()
             },
         };
-        return cx.respond(response);
+        return Some(response);
     }
     let is_known = (kind::GROUP..=kind::SHARE).contains(&kind);
     let is_whole = |code| !is_known || code == ErrorCode::ClusterAuthorizationFailed;
-    let coordinators = request.coordinator_keys.iter().map(|key| match find(cx, kind, key) {
+    let coordinators = request.coordinator_keys.into_iter().map(|key| match find(cx, kind, &key, missing) {
         Ok((id, endpoint)) => Coordinator {
-            key: Cow::Borrowed(key),
+            key,
             node_id: id.0,
             host: endpoint.host.into(),
             port: i32::from(endpoint.port),
@@ -68,7 +107,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             ..Default::default()
         },
         Err((code, text)) => Coordinator {
-            key: Cow::Borrowed(key),
+            key,
             node_id: -1,
             port: -1,
             error_code: code.code(),
@@ -78,10 +117,15 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         },
     });
     let coordinators = coordinators.collect();
-    cx.respond(FindCoordinatorResponse { coordinators, ..Default::default() })
+    Some(FindCoordinatorResponse { coordinators, ..Default::default() })
 }
 
-fn find(cx: &mut Cx<'_>, kind: i8, key: &str) -> Result<Location, (ErrorCode, &'static str)> {
+fn find(
+    cx: &Cx<'_>,
+    kind: i8,
+    key: &str,
+    missing: &mut Option<&'static str>,
+) -> Result<Location, (ErrorCode, &'static str)> {
     let version = cx.head.version;
     let describes = |resource| cx.client.allows(cx.node, AclOperation::Describe, resource, key);
     let rejection = match kind {
@@ -94,13 +138,16 @@ fn find(cx: &mut Cx<'_>, kind: i8, key: &str) -> Result<Location, (ErrorCode, &'
         kind::SHARE if version >= 6 && !cx.client.allows_cluster(cx.node, AclOperation::ClusterAction) => {
             (ErrorCode::ClusterAuthorizationFailed, "Cluster authorization failed.")
         }
-        kind::GROUP => return locate(cx, coordinators::TOPIC, key).ok_or(NOT_AVAILABLE),
-        kind::TRANSACTION => return locate(cx, coordinators::TRANSACTION_TOPIC, key).ok_or(NOT_AVAILABLE),
+        kind::GROUP => return locate(cx, coordinators::TOPIC, key, missing).ok_or(NOT_AVAILABLE),
+        kind::TRANSACTION => {
+            return locate(cx, coordinators::TRANSACTION_TOPIC, key, missing).ok_or(NOT_AVAILABLE);
+        }
         kind::SHARE
             if version >= 6
                 && let Some(key) = SharePartitionKey::parse(key) =>
         {
-            return locate(cx, coordinators::SHARE_STATE_TOPIC, &key.to_string()).ok_or(NOT_AVAILABLE);
+            return locate(cx, coordinators::SHARE_STATE_TOPIC, &key.to_string(), missing)
+                .ok_or(NOT_AVAILABLE);
         }
         kind::SHARE => (ErrorCode::InvalidRequest, "The key is not that of a share partition."),
         _ => (ErrorCode::InvalidRequest, "The coordinator type is not known."),
@@ -111,10 +158,15 @@ fn find(cx: &mut Cx<'_>, kind: i8, key: &str) -> Result<Location, (ErrorCode, &'
 const NOT_AVAILABLE: (ErrorCode, &str) =
     (ErrorCode::CoordinatorNotAvailable, "The coordinator is not available.");
 
-/// Returns the leader of the key's partition in `topic`. Requests the topic's creation if it does not exist.
-fn locate(cx: &mut Cx<'_>, topic: &str, name: &str) -> Option<Location> {
+/// Returns the leader of the key's partition in `topic`.
+fn locate(
+    cx: &Cx<'_>,
+    topic: &'static str,
+    name: &str,
+    missing: &mut Option<&'static str>,
+) -> Option<Location> {
     let Some(key) = coordinators::coordinator_partition(cx.node, topic, name) else {
-        cx.auto_create.request(cx.node, None, &[topic], cx.effects);
+        *missing = Some(topic);
         return None;
     };
     let leader = cx.node.image.partition(key.topic, key.partition)?.leader;

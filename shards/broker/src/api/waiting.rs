@@ -20,7 +20,7 @@ use crate::api::read_only::{self, ReadOnlyQueue};
 use crate::api::share::ShareWait;
 use crate::api::telemetry;
 use crate::api::unknown_partitions::UnknownPartitions;
-use crate::api::{Cx, Outcome, fetch, forward, init_producer_id};
+use crate::api::{Cx, Outcome, fetch, find_coordinator, forward, init_producer_id};
 use crate::messages::coordinator::{CheckedCommit, DecodedGroups};
 use crate::messages::fetch_session::FetchSession;
 use crate::messages::ids::{PartitionKey, RequestRef, Token};
@@ -57,6 +57,8 @@ pub enum Wait {
     Forward(Box<Forward>),
     /// The job that validates the security settings of an AlterConfigs or IncrementalAlterConfigs.
     Alteration(RequestHead, Box<Alteration>),
+    /// The creation of the topic that a FindCoordinator needs.
+    CoordinatorTopic(Box<find_coordinator::Pending>),
     /// A block of producer ids.
     ProducerId(RequestHead),
     /// The job that encodes its response body, or checks its offsets.
@@ -126,6 +128,7 @@ impl Wait {
             Self::Share(share) => share.head,
             Self::Forward(forward) => forward.head,
             Self::ReadOnlyQueue(head, _) => *head,
+            Self::CoordinatorTopic(pending) => pending.head,
             Self::Session(head, _) | Self::Subscription(head, _) | Self::Alteration(head, _) => *head,
             Self::ProducerId(head) | Self::Body(head) | Self::Pushed(head) | Self::Window(head, ..) => *head,
         }
@@ -231,6 +234,7 @@ impl Wait {
             (Self::Alteration(_, alteration), Wake::SecurityValidated(verdicts)) => {
                 alter_configs::on_validated(cx, *alteration, *verdicts)
             }
+            (Self::CoordinatorTopic(pending), Wake::Due) => find_coordinator::resume(cx, pending),
             (Self::ProducerId(_), Wake::ProducerIds) => init_producer_id::resume(cx),
             (Self::Body(_), Wake::Body(Ok(body))) => cx.respond_with_body(body.into_vec()),
             (Self::Body(head), Wake::Body(Err(error))) => read_only::close_for(error.into(), head),
@@ -310,7 +314,7 @@ impl Waiting {
             }
             Wait::Window(.., at) => Some(*at).filter(|at| *at != Mono::NEVER),
             Wait::Forward(forward) => forward.retry_at,
-
+            Wait::CoordinatorTopic(pending) => Some(pending.check_at),
             _ => None,
         };
         if let Some(due) = due {

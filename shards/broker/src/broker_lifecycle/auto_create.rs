@@ -28,6 +28,8 @@ use crate::peers;
 
 /// The most topics that a shard has in flight. Further ones are skipped until a response arrives.
 const IN_FLIGHT_COUNT_MAX: usize = 10_000;
+/// How long requests wait for a coordinators' topic, counted from the first of them.
+const WAIT_MS_MAX: i64 = 1_000;
 const WARNING_INTERVAL_MS: i64 = 60_000;
 /// How long a streams group's topic is not requested again after an error: two heartbeats, by default.
 const FAILURE_KEPT_MS: i64 = 10_000;
@@ -41,6 +43,8 @@ pub struct AutoCreate {
     requests: Map<Token, Vec<Box<str>>>,
     /// The error message of each failed topic, and when it expires. At most `IN_FLIGHT_COUNT_MAX` entries.
     failures: Map<Box<str>, (Mono, String)>,
+    /// When a request first waited for each of the coordinators' topics.
+    awaited_since: Map<&'static str, Mono>,
     /// Warnings are suppressed until this time.
     quiet_until: Mono,
 }
@@ -127,6 +131,13 @@ impl AutoCreate {
     #[must_use]
     pub fn failure(&self, now: Mono, name: &str) -> Option<&str> {
         self.failures.get(name).filter(|(until, _)| *until > now).map(|(_, message)| &**message)
+    }
+
+    /// Whether a request may wait for a coordinators' topic that has been requested. A controller that does
+    /// not respond delays a shard's clients only once.
+    pub fn may_await(&mut self, now: Mono, topic: &'static str) -> bool {
+        self.failure(now, topic).is_none()
+            && now < self.awaited_since.entry(topic).or_insert(now).after_ms(WAIT_MS_MAX)
     }
 
     /// Notes that a topic is about to be requested, unless it is in flight or too many are.

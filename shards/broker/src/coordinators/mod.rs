@@ -12,6 +12,7 @@
 
 pub mod any;
 mod commit_verification;
+mod early;
 mod event_log;
 pub mod group_errors;
 pub mod in_flight;
@@ -191,6 +192,8 @@ struct Host {
     state: State,
     /// The deadline of the coordinator's timer.
     timer: Mono,
+    /// The requests that wait for the log to be created, in arrival order.
+    early: Vec<(Requester, CoordinatorRequest)>,
 }
 
 enum State {
@@ -224,6 +227,8 @@ impl Coordinators {
         assert!(self.dirty.is_empty(), "a pass ends with its writes");
         self.verifier.check();
         for host in self.hosts.values() {
+            let may_hold = matches!(host.state, State::Unloaded) && host.timer != Mono::NEVER;
+            assert!(may_hold || host.early.is_empty(), "early requests are never resumed");
             if let State::Serving(served) = &host.state {
                 served.journal.check();
             }
@@ -300,7 +305,14 @@ impl Coordinators {
 
     fn subscribe(&mut self, turn: &mut Turn<'_>, key: PartitionKey, kind: CoordinatorKind) {
         let token = turn.node.token(Issuer::Coordinator);
-        let host = Host { kind, token, generation: 0, state: State::Unloaded, timer: Mono::NEVER };
+        let host = Host {
+            kind,
+            token,
+            generation: 0,
+            state: State::Unloaded,
+            timer: Mono::NEVER,
+            early: Vec::new(),
+        };
         self.hosts.insert(key, host);
         self.subscriptions.insert(token, key);
         let requester = internal_requester(self.core, token, 0);
@@ -325,7 +337,8 @@ impl Coordinators {
         }
     }
 
-    pub fn handle_request(
+    /// Passes a request to its coordinator, or rejects it.
+    fn route(
         &mut self,
         turn: &mut Turn<'_>,
         requester: Requester,
@@ -533,6 +546,7 @@ impl Coordinators {
         }
         self.load(turn, key);
         self.settle(turn, key);
+        self.resume_early(turn, key);
     }
 
     /// Unloads the coordinator of a partition that this broker no longer leads.
@@ -548,6 +562,7 @@ impl Coordinators {
         }
         self.fail_unverified(turn, key);
         self.arm(turn, key, Mono::NEVER);
+        self.resume_early(turn, key);
     }
 
     /// Continues loading a coordinator, and activates it when done.
@@ -729,6 +744,7 @@ impl Coordinators {
         }
         self.load(turn, key);
         self.settle(turn, key);
+        self.resume_early(turn, key);
     }
 
     /// Whether [`Self::finish`] has work to do in this pass.

@@ -147,7 +147,7 @@ fn find_coordinator_fails_until_the_transaction_state_topic_exists() {
         let key = if version < 4 { "g".into() } else { "".into() };
         let keys = if version < 4 { Vec::new() } else { vec!["g".into(), "h".into()] };
         let request = FindCoordinatorRequest { key, key_type: 1, coordinator_keys: keys };
-        let response = rig.request(version, &request);
+        let response = rig.request_and_wait(version, &request);
         if version < 4 {
             assert_eq!(
                 (response.error_code, response.node_id, &*response.host, response.port),
@@ -182,7 +182,7 @@ fn find_coordinator_rejects_an_unknown_key_type() {
     ] {
         let request =
             FindCoordinatorRequest { key_type, coordinator_keys: vec![key.into()], ..Default::default() };
-        let response = rig.request(version, &request);
+        let response = rig.request_and_wait(version, &request);
         assert_eq!(response.coordinators[0].error_code, code, "version {version} type {key_type} {key}");
     }
 }

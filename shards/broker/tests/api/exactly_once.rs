@@ -676,7 +676,7 @@ fn the_first_transactional_id_creates_the_transaction_state_topic() {
     let mut rig = Rig::shards(&[]);
     let request =
         FindCoordinatorRequest { key_type: 1, coordinator_keys: vec!["tx".into()], ..Default::default() };
-    let response = rig.request(4, &request);
+    let response = rig.request_and_wait(4, &request);
     assert_eq!(response.coordinators[0].error_code, 15);
     let (_, sent) = rig.take_controller_requests().pop().expect("the topic is asked for");
     let requested: CreateTopicsRequest<'static> = decode(&sent.body, sent.version);

@@ -485,10 +485,12 @@ fn the_first_find_coordinator_creates_the_offsets_topic() {
     let keys = vec!["g".into(), "h".into()];
     let request = FindCoordinatorRequest { coordinator_keys: keys, ..Default::default() };
     let codes = |rig: &mut Rig| -> Vec<i16> {
-        rig.request(6, &request).coordinators.iter().map(|coordinator| coordinator.error_code).collect()
+        rig.request_and_wait(6, &request)
+            .coordinators
+            .iter()
+            .map(|coordinator| coordinator.error_code)
+            .collect()
     };
-    assert_eq!(codes(&mut rig), [15, 15]);
-    rig.pass(1_000);
     assert_eq!(codes(&mut rig), [0, 0]);
     for version in 0..=3 {
         let request = FindCoordinatorRequest { key: "g".into(), ..Default::default() };

@@ -51,7 +51,7 @@ fn a_heartbeat_costs_three_turns_at_most() {
     let mut rig = node(&["t"], 1);
     // The first FindCoordinator creates `__consumer_offsets`.
     let looks = FindCoordinatorRequest { key: "group".into(), ..Default::default() };
-    rig.request(2, &looks);
+    rig.request_and_wait(2, &looks);
     rig.pass(MINUTE_MS);
     assert_eq!(rig.request(2, &looks).error_code, 0);
     let mut members: Vec<_> = (0..GROUPS)

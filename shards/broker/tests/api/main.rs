@@ -29,6 +29,7 @@ mod malformed_requests;
 mod metadata;
 mod metadata_cost;
 mod modern_groups;
+mod new_coordinators;
 mod new_logs;
 mod newest_image;
 mod offsets;

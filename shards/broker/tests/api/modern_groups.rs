@@ -185,7 +185,10 @@ fn a_topology_with_an_internal_or_illegal_topic_name_is_invalid() {
 #[test]
 fn a_streams_heartbeat_creates_internal_topics_or_reports_the_failure() {
     let mut rig = Rig::node(Shape { shards: 2, ..Shape::default() });
-    rig.request(6, &FindCoordinatorRequest { coordinator_keys: vec!["g".into()], ..Default::default() });
+    rig.request_and_wait(
+        6,
+        &FindCoordinatorRequest { coordinator_keys: vec!["g".into()], ..Default::default() },
+    );
     rig.pass(1_000);
     let mut details = |replication_factor| {
         let request = streams_join("source", replication_factor);

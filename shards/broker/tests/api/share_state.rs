@@ -278,7 +278,7 @@ fn find_coordinator_and_the_persister_each_create_the_share_group_state_topic() 
         if by_persister {
             persist(&mut rig, "g", 0);
         } else {
-            assert_eq!(rig.request(6, &request.clone()).coordinators[0].error_code, 15);
+            assert_eq!(rig.request_and_wait(6, &request.clone()).coordinators[0].error_code, 0);
         }
         rig.pass(1_000);
         let found = &rig.request(6, &request.clone()).coordinators[0];
