@@ -6,11 +6,14 @@
 pub mod rndr;
 
 use protocol::{Rng, Timestamp};
+use rustix::fs::FlockOperation;
+use rustix::io::Errno;
+use rustix::process::{Flock, FlockType, Pid, Signal};
+use rustix::time::ClockId;
 use std::ffi::{CStr, CString, OsString};
 use std::fs::File;
 use std::io::{self, Read};
 use std::net::{IpAddr, ToSocketAddrs};
-use std::os::fd::AsRawFd;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -57,32 +60,18 @@ pub fn return_large_memory() {
 /// The lock belongs to this process and this file: closing *any* descriptor of the file releases it, so the
 /// file must not be opened a second time while the lock is needed.
 pub fn try_lock(file: &File) -> io::Result<bool> {
-    // SAFETY: `flock` is a plain C struct for which all zeros are valid.
-    let mut lock: libc::flock = unsafe { std::mem::zeroed() };
-    lock.l_type = libc::F_WRLCK as libc::c_short;
-    lock.l_whence = libc::SEEK_SET as libc::c_short;
-    // SAFETY: the descriptor is open for as long as `file` is borrowed, and `lock` outlives the call.
-    if unsafe { libc::fcntl(file.as_raw_fd(), libc::F_SETLK, &raw const lock) } == 0 {
-        return Ok(true);
-    }
-    match io::Error::last_os_error() {
-        e if matches!(e.raw_os_error(), Some(libc::EACCES | libc::EAGAIN)) => Ok(false),
-        e => Err(e),
+    match rustix::fs::fcntl_lock(file, FlockOperation::NonBlockingLockExclusive) {
+        Ok(()) => Ok(true),
+        Err(Errno::ACCESS | Errno::AGAIN) => Ok(false),
+        Err(error) => Err(error.into()),
     }
 }
 
 /// The other process that holds the lock that [`try_lock`] takes. Its pid is not positive if it is outside
 /// this pid namespace. Does not acquire the lock, and needs a file that is open for reading.
 pub fn lock_holder(file: &File) -> io::Result<Option<i32>> {
-    // SAFETY: `flock` is a plain C struct for which all zeros are valid.
-    let mut lock: libc::flock = unsafe { std::mem::zeroed() };
-    lock.l_type = libc::F_WRLCK as libc::c_short;
-    lock.l_whence = libc::SEEK_SET as libc::c_short;
-    // SAFETY: the descriptor is open for as long as `file` is borrowed, and `lock` outlives the call.
-    if unsafe { libc::fcntl(file.as_raw_fd(), libc::F_GETLK, &raw mut lock) } == 0 {
-        return Ok((lock.l_type != libc::F_UNLCK as libc::c_short).then_some(lock.l_pid));
-    }
-    Err(io::Error::last_os_error())
+    let held = rustix::process::fcntl_getlk(file, &Flock::from(FlockType::WriteLock))?;
+    Ok(held.map(|lock| Pid::as_raw(lock.pid)))
 }
 
 /// The kernel spares process 1, such as a container's command, every signal that has no handler. This makes
@@ -142,10 +131,7 @@ pub fn end_with_parent(command: &mut std::process::Command) {
     use std::os::unix::process::CommandExt;
     // SAFETY: between fork and exec there is one system call, which involves no memory.
     unsafe {
-        command.pre_exec(|| match libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGTERM as libc::c_ulong) {
-            0 => Ok(()),
-            _ => Err(io::Error::last_os_error()),
-        });
+        command.pre_exec(|| Ok(rustix::process::set_parent_process_death_signal(Some(Signal::TERM))?));
     }
 }
 
@@ -185,9 +171,11 @@ pub fn terminate(pid: i32) -> io::Result<()> {
     send_signal(pid, libc::SIGTERM)
 }
 
+/// Signals one process. A pid that is not positive, which `kill` would take for a group, is an error.
 pub fn send_signal(pid: i32, signal: i32) -> io::Result<()> {
-    // SAFETY: no memory is involved.
-    if unsafe { libc::kill(pid, signal) } == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+    let pid = Pid::from_raw(pid.max(0)).ok_or(Errno::SRCH)?;
+    let signal = Signal::from_named_raw(signal).ok_or(Errno::INVAL)?;
+    Ok(rustix::process::kill_process(pid, signal)?)
 }
 
 /// The local time zone's UTC offset at that time.
@@ -223,8 +211,7 @@ pub fn boot_id() -> String {
 
 /// The effective user id.
 pub fn user_id() -> u32 {
-    // SAFETY: no memory is involved.
-    unsafe { libc::geteuid() }
+    rustix::process::geteuid().as_raw()
 }
 
 /// The canonical name of this machine, which is advertised for a listener without a host. May wait for a name
@@ -286,22 +273,15 @@ fn reverse_lookup(address: IpAddr) -> Option<String> {
 
 /// The name that `hostname` prints.
 pub fn short_host_name() -> String {
-    let mut name = [0u8; 256];
-    // SAFETY: the length is that of the buffer, and the call writes nothing beyond it.
-    let status = unsafe { libc::gethostname(name.as_mut_ptr().cast(), name.len()) };
-    let len = name.iter().position(|byte| *byte == 0).unwrap_or(name.len());
-    match std::str::from_utf8(&name[..len]) {
-        Ok(name) if status == 0 && !name.is_empty() => name.to_string(),
+    match rustix::system::uname().nodename().to_str() {
+        Ok(name) if !name.is_empty() => name.to_string(),
         _ => "localhost".to_string(),
     }
 }
 
 /// The CPU time of this process, exited threads included.
 pub fn processor_time() -> Duration {
-    let mut used = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: the call writes only to `used`, which outlives it.
-    let failed = unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &raw mut used) };
-    if failed == 0 { Duration::new(used.tv_sec as u64, used.tv_nsec as u32) } else { Duration::ZERO }
+    rustix::time::clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default()
 }
 
 pub fn wall_clock() -> Timestamp {

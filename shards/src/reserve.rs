@@ -9,10 +9,10 @@
 
 use std::fs;
 use std::io;
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
+use rustix::fs::FallocateFlags;
 use storage::file::ReserveUse;
 use storage::jobs::perform::is_full;
 
@@ -54,7 +54,9 @@ impl Reserve {
         let mut step_bytes = SIZE_BYTES_MAX;
         while step_bytes >= PIECE_BYTES && self.held_bytes < self.target_bytes {
             let len = step_bytes.min(self.target_bytes - self.held_bytes);
-            match sys::file::allocate_keeping_size(self.file.as_raw_fd(), self.held_bytes, len) {
+            match rustix::fs::fallocate(&self.file, FallocateFlags::KEEP_SIZE, self.held_bytes, len)
+                .map_err(io::Error::from)
+            {
                 Ok(()) if self.file.set_len(self.held_bytes + len).is_ok() => self.held_bytes += len,
                 Err(error) if is_full(&error) => step_bytes /= 2,
                 _ => break,

@@ -1,4 +1,7 @@
-//! The system calls this crate makes, each as a safe function over borrowed descriptors.
+//! System calls that need more than one call of `rustix`, and safe forms of those that it lacks.
+//!
+//! The calls of every Produce and Fetch go to `libc` directly: receives, sends, appends, waits, wake-ups and
+//! the clock. `rustix` would add a function call to each, and requests have budgets of instructions.
 //!
 //! All `unsafe` code of the I/O layer is in these files, except for that of the backends, direct reads and
 //! the queues between cores.

@@ -11,6 +11,7 @@ use crate::os::{self, Context};
 use crate::slots::Slot;
 use crate::store::{Paths, Store};
 use crate::{inventory, log, media, shared_files, status, xfs};
+use rustix::mount::MountFlags;
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -21,7 +22,8 @@ pub const CONFIG_DIR: &str = "/run/config";
 pub const DUPLICATE: &str = "two disks hold this image; power off and detach one";
 pub const LOADER_DIR: &str = "/run/loader";
 const STATE: &str = "/run/loader/grub/grubenv";
-const FLAGS: libc::c_ulong = libc::MS_NOEXEC | libc::MS_NOSUID | libc::MS_NODEV | libc::MS_NOATIME;
+const FLAGS: MountFlags =
+    MountFlags::NOEXEC.union(MountFlags::NOSUID).union(MountFlags::NODEV).union(MountFlags::NOATIME);
 const WAIT: Duration = Duration::from_mins(1);
 
 pub struct BootDisk {
@@ -49,7 +51,7 @@ impl BootDisk {
                 _ => return Err(DUPLICATE.into()),
             }
         };
-        os::mount(&partition(&disk, 2)?, LOADER_DIR, "vfat", FLAGS | libc::MS_RDONLY, "umask=077")?;
+        os::mount(&partition(&disk, 2)?, LOADER_DIR, "vfat", FLAGS | MountFlags::RDONLY, "umask=077")?;
         let device = |slot: Slot| partition(&disk, slot.partition()).map(Into::into);
         let slots = [device(Slot::A)?, device(Slot::B)?];
         let paths = Paths { state: STATE.into(), config_dir: CONFIG_DIR.into(), slots };
@@ -64,7 +66,7 @@ impl BootDisk {
     pub fn mount_config(&self) -> Result<(), String> {
         let options = format!("size=64m,mode=750,gid={}", os::BROKER_ID);
         os::mount("tmpfs", shared_files::DIR, "tmpfs", FLAGS, &options)?;
-        os::mount(&partition(&self.disk, 1)?, CONFIG_DIR, "vfat", FLAGS | libc::MS_RDONLY, "umask=077")
+        os::mount(&partition(&self.disk, 1)?, CONFIG_DIR, "vfat", FLAGS | MountFlags::RDONLY, "umask=077")
     }
 
     pub fn commit(&mut self) -> Result<(), String> {
@@ -119,15 +121,15 @@ fn write(path: &Path, change: &dyn Fn() -> std::io::Result<()>) -> Result<(), St
 pub fn writable(dir: &str, change: impl FnOnce() -> std::io::Result<()>) -> Result<(), String> {
     static WRITING: Mutex<()> = Mutex::new(());
     let _writing = fleet::server::lock(&WRITING);
-    let remount = |flags| os::mount("", dir, "", FLAGS | libc::MS_REMOUNT | flags, "");
-    remount(libc::MS_SYNCHRONOUS)?;
+    let remount = |flags| os::remount(dir, FLAGS | flags);
+    remount(MountFlags::SYNCHRONOUS)?;
     let result = change().and_then(|()| File::open(dir)?.sync_all()).context(dir);
     // A child that another thread has just forked keeps the file open until its exec.
     let retry = |_| {
         std::thread::sleep(Duration::from_secs(1));
-        remount(libc::MS_RDONLY)
+        remount(MountFlags::RDONLY)
     };
-    if let Err(error) = remount(libc::MS_RDONLY).or_else(retry) {
+    if let Err(error) = remount(MountFlags::RDONLY).or_else(retry) {
         say!("warning: {dir} stays writable: {error}");
     }
     result

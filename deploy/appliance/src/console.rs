@@ -51,7 +51,7 @@ pub fn set_serial(serial: Serial) {
     console.serial = serial.port.map(|port| {
         let path = format!("/dev/ttyS{port}");
         let mut terminal = Terminal::start(move || {
-            os::open_serial(&path, serial.speed.1).inspect_err(|error| say!("warning: {path}: {error}"))
+            os::open_serial(&path, serial.speed).inspect_err(|error| say!("warning: {path}: {error}"))
         });
         console.early.iter().for_each(|line| terminal.push(line, QUEUED_BYTES_MAX));
         (serial, terminal)

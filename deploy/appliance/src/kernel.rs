@@ -21,20 +21,14 @@ const ARGUMENTS_SIZE_MAX: usize = 400;
 const ALL_ARGUMENTS_SIZE_MAX: usize = 450;
 /// These would replace init, or defeat the fallback to the other slot.
 const RESERVED: [&str; 5] = ["init", "rdinit", "initrd", "root", "panic"];
-const SPEEDS: [(u32, libc::speed_t); 5] = [
-    (9_600, libc::B9600),
-    (19_200, libc::B19200),
-    (38_400, libc::B38400),
-    (57_600, libc::B57600),
-    (115_200, libc::B115200),
-];
+const SPEEDS: [u32; 5] = [9_600, 19_200, 38_400, 57_600, 115_200];
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Serial {
     /// The N of ttySN.
     pub port: Option<u8>,
-    /// In baud, and as its termios constant.
-    pub speed: (u32, libc::speed_t),
+    /// In baud.
+    pub speed: u32,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -161,7 +155,7 @@ impl KernelSettings {
         let mut text = String::from("# GRUB Environment Block\n");
         if self.serial != Serial::default() {
             let port = self.serial.port.map_or("none".into(), |port| port.to_string());
-            text += &format!("port={port}\nspeed={}\n", self.serial.speed.0);
+            text += &format!("port={port}\nspeed={}\n", self.serial.speed);
         }
         let arguments = self.all_arguments();
         if !arguments.is_empty() {
@@ -185,8 +179,8 @@ fn port(name: &str) -> Option<u8> {
     name.strip_prefix("ttyS")?.parse().ok().filter(|port| *port < 32)
 }
 
-fn speed(baud: &str) -> Option<(u32, libc::speed_t)> {
-    SPEEDS.into_iter().find(|(known, _)| baud.parse() == Ok(*known))
+fn speed(baud: &str) -> Option<u32> {
+    SPEEDS.into_iter().find(|known| baud.parse() == Ok(*known))
 }
 
 fn argument(word: &str) -> Result<String, &'static str> {

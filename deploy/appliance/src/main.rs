@@ -58,6 +58,7 @@ use network::addresses::Addresses;
 use os::Context;
 use recovery::Recovery;
 use retry::Scans;
+use rustix::mount::MountFlags;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -150,16 +151,16 @@ fn report_until_stopped(error: &str, is_trial: bool, drivers: &mut Drivers) {
 }
 
 fn prepare_system() -> Result<(), String> {
-    let flags = libc::MS_NOSUID | libc::MS_NOEXEC;
+    let flags = MountFlags::NOSUID | MountFlags::NOEXEC;
     os::mount("dev", "/dev", "devtmpfs", flags, "")?;
     os::mount("proc", "/proc", "proc", flags, "")?;
     console::open();
     log::kernel::follow();
     os::mount("sys", "/sys", "sysfs", flags, "")?;
     for (dir, mode) in [("/run", "755"), ("/data", "755"), ("/tmp", "1777")] {
-        os::mount("tmpfs", dir, "tmpfs", flags | libc::MS_NODEV, &format!("size=16m,mode={mode}"))?;
+        os::mount("tmpfs", dir, "tmpfs", flags | MountFlags::NODEV, &format!("size=16m,mode={mode}"))?;
     }
-    os::mount("", "/", "", libc::MS_REMOUNT | libc::MS_RDONLY, "")?;
+    os::remount("/", MountFlags::RDONLY)?;
     os::raise_limits()?;
     os::run("modprobe", &["evdev"]).map(drop)
 }
@@ -263,7 +264,7 @@ fn shut_down() -> ! {
             scope.spawn(move || xfs::unmount(&uuid).unwrap_or_else(|error| say!("warning: {uuid}: {error}")));
         }
         let _ = job::run("all", xfs::TIMEOUT, || {
-            os::sync();
+            rustix::fs::sync();
             Ok(())
         });
     });

@@ -4,11 +4,17 @@ pub mod arp;
 pub mod ioctl;
 
 use crate::console;
+use rustix::fs::{Advice, MemfdFlags, OFlags};
+use rustix::mount::{MountFlags, UnmountFlags};
+use rustix::process::{Pid, Resource, Rlimit, Signal};
+use rustix::system::RebootCommand;
+use rustix::termios::{ControlModes, InputModes, OptionalActions};
+use rustix::time::ClockId;
 use std::ffi::CString;
 use std::fmt::Display;
 use std::fs::File;
 use std::io;
-use std::os::fd::{AsRawFd, FromRawFd};
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -59,12 +65,8 @@ pub fn corelog(arguments: &[&str]) -> Command {
 pub fn unprivileged(program: &str, arguments: &[&str], id: u32) -> Command {
     let mut command = command(program, arguments);
     command.uid(id).gid(id);
-    let prepare = || {
-        // SAFETY: the call takes no pointer.
-        check(unsafe { libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1u64, 0u64, 0u64, 0u64) })
-    };
-    // SAFETY: the closure only makes system calls; it neither allocates nor locks.
-    unsafe { command.pre_exec(prepare) };
+    // SAFETY: the closure only makes a system call; it neither allocates nor locks.
+    unsafe { command.pre_exec(|| Ok(rustix::thread::set_no_new_privs(true)?)) };
     command
 }
 
@@ -95,40 +97,35 @@ pub fn spawn(command: &mut Command) -> Result<Child, String> {
 }
 
 pub fn terminate(child: &Child) {
-    // SAFETY: the call takes no pointer.
-    unsafe { libc::kill(child.id() as libc::pid_t, libc::SIGTERM) };
+    let _ = rustix::process::kill_process(Pid::from_child(child), Signal::TERM);
 }
 
-pub fn mount(source: &str, dir: &str, kind: &str, flags: libc::c_ulong, options: &str) -> Result<(), String> {
+pub fn mount(source: &str, dir: &str, kind: &str, flags: MountFlags, options: &str) -> Result<(), String> {
     std::fs::create_dir_all(dir).context(dir)?;
-    let texts = [text(source)?, text(dir)?, text(kind)?, text(options)?];
-    let [from, to, kind, options] = texts.each_ref().map(|text| text.as_ptr());
-    // SAFETY: the pointers are to C strings in `texts`, which outlives the call.
-    check(unsafe { libc::mount(from, to, kind, flags, options.cast()) })
-        .context(&format!("mount {source} {dir}"))
+    let options = CString::new(options).context(options)?;
+    rustix::mount::mount(source, dir, kind, flags, &*options).context(&format!("mount {source} {dir}"))
+}
+
+/// Replaces the flags of a mounted file system.
+pub fn remount(dir: &str, flags: MountFlags) -> Result<(), String> {
+    rustix::mount::mount_remount(dir, flags, "").context(&format!("mount {dir}"))
 }
 
 pub fn unmount(dir: &str) -> Result<(), String> {
-    let path = text(dir)?;
-    // SAFETY: `path` is a C string that outlives the call.
-    check(unsafe { libc::umount(path.as_ptr()) }).context(&format!("unmount {dir}"))
+    rustix::mount::unmount(dir, UnmountFlags::empty()).context(&format!("unmount {dir}"))
 }
 
 /// Hides a file system that is still in use. The kernel unmounts it after the last use.
 pub fn detach(dir: &str) -> Result<(), String> {
-    let path = text(dir)?;
-    // SAFETY: `path` is a C string that outlives the call.
-    check(unsafe { libc::umount2(path.as_ptr(), libc::MNT_DETACH) }).context(&format!("detach {dir}"))
+    rustix::mount::unmount(dir, UnmountFlags::DETACH).context(&format!("detach {dir}"))
 }
 
 /// Raises the limits that children inherit, to those of `deploy/tuning.tsv`.
 pub fn raise_limits() -> Result<(), String> {
-    let unlimited =
-        [libc::RLIMIT_MEMLOCK, libc::RLIMIT_NPROC].map(|resource| (resource, libc::RLIM_INFINITY));
-    for (resource, limit) in unlimited.into_iter().chain([(libc::RLIMIT_NOFILE, 1_000_000)]) {
-        let limit = libc::rlimit { rlim_cur: limit, rlim_max: limit };
-        // SAFETY: `limit` outlives the call.
-        check(unsafe { libc::setrlimit(resource, &limit) }).context("setrlimit")?;
+    let limits = [(Resource::Memlock, None), (Resource::Nproc, None), (Resource::Nofile, Some(1_000_000))];
+    for (resource, limit) in limits {
+        rustix::process::setrlimit(resource, Rlimit { current: limit, maximum: limit })
+            .context("setrlimit")?;
     }
     Ok(())
 }
@@ -151,21 +148,14 @@ pub fn confine_all_threads(cpus: &[usize]) {
 
 /// Turns Ctrl-Alt-Del from an immediate reset into a call of `handler`.
 pub fn on_ctrl_alt_del(handler: extern "C" fn(libc::c_int)) {
-    // SAFETY: neither call takes a pointer to data, and the one handler only stores to an atomic.
-    unsafe {
-        libc::signal(libc::SIGINT, handler as libc::sighandler_t);
-        libc::reboot(libc::RB_DISABLE_CAD);
-    }
+    // SAFETY: the one handler only stores to an atomic.
+    unsafe { libc::signal(libc::SIGINT, handler as libc::sighandler_t) };
+    let _ = rustix::system::reboot(RebootCommand::CadOff);
 }
 
 /// Seconds since the boot. Unlike `Instant`, it does not follow when chronyd slews the clock.
 pub fn raw_uptime() -> i64 {
-    // SAFETY: `timespec` has only integers, and outlives the call.
-    unsafe {
-        let mut time: libc::timespec = std::mem::zeroed();
-        libc::clock_gettime(libc::CLOCK_MONOTONIC_RAW, &mut time);
-        time.tv_sec
-    }
+    rustix::time::clock_gettime(ClockId::MonotonicRaw).tv_sec
 }
 
 /// Whether the clock follows a time server. chronyd reports that to the kernel because of `rtcsync`.
@@ -178,15 +168,6 @@ pub fn clock_state() -> Option<libc::timex> {
     unsafe {
         let mut state: libc::timex = std::mem::zeroed();
         (libc::adjtimex(&mut state) >= 0).then_some(state)
-    }
-}
-
-pub fn file_system_usage(dir: &str) -> Result<libc::statvfs, String> {
-    let path = text(dir)?;
-    // SAFETY: `statvfs` has only integers, and outlives the call, as does the C string.
-    unsafe {
-        let mut usage: libc::statvfs = std::mem::zeroed();
-        check(libc::statvfs(path.as_ptr(), &mut usage)).map(|()| usage).context(dir)
     }
 }
 
@@ -215,18 +196,15 @@ pub fn nvme_health_page(device: &File) -> io::Result<[u8; 512]> {
 }
 
 /// Opens a serial port for blocking writes that wait neither for a carrier nor for flow control.
-pub fn open_serial(path: &str, speed: libc::speed_t) -> io::Result<File> {
+pub fn open_serial(path: &str, baud: u32) -> io::Result<File> {
     let file = File::options().write(true).custom_flags(libc::O_NOCTTY | libc::O_NONBLOCK).open(path)?;
-    // SAFETY: `termios` has only integers and outlives the calls, as does the descriptor.
-    unsafe {
-        let mut termios: libc::termios = std::mem::zeroed();
-        check(libc::tcgetattr(file.as_raw_fd(), &mut termios))?;
-        termios.c_cflag = (termios.c_cflag | libc::CLOCAL) & !libc::CRTSCTS;
-        termios.c_iflag &= !libc::IXON;
-        check(libc::cfsetspeed(&mut termios, speed))?;
-        check(libc::tcsetattr(file.as_raw_fd(), libc::TCSANOW, &termios))?;
-        check(libc::fcntl(file.as_raw_fd(), libc::F_SETFL, 0))?;
-    }
+    let mut termios = rustix::termios::tcgetattr(&file)?;
+    termios.control_modes.insert(ControlModes::CLOCAL);
+    termios.control_modes.remove(ControlModes::CRTSCTS);
+    termios.input_modes.remove(InputModes::IXON);
+    termios.set_speed(baud)?;
+    rustix::termios::tcsetattr(&file, OptionalActions::Now, &termios)?;
+    rustix::fs::fcntl_setfl(&file, OFlags::empty())?;
     Ok(file)
 }
 
@@ -240,49 +218,30 @@ pub fn set_watchdog_timeout(device: &File, mut seconds: u32) -> io::Result<u32> 
 
 /// A file in memory, which is freed when it is closed.
 pub fn memory_file() -> Result<File, String> {
-    // SAFETY: the name is a C string, and the new descriptor has no other owner.
-    unsafe {
-        match libc::memfd_create(c"appliance".as_ptr(), libc::MFD_CLOEXEC) {
-            ..0 => Err(io::Error::last_os_error()).context("memfd_create"),
-            descriptor => Ok(File::from_raw_fd(descriptor)),
-        }
-    }
+    rustix::fs::memfd_create(c"appliance", MemfdFlags::CLOEXEC).map(File::from).context("memfd_create")
 }
 
 /// Makes the next read come from the disk.
 pub fn drop_cache(file: &File) {
-    // SAFETY: the call takes no pointer.
-    unsafe { libc::posix_fadvise(file.as_raw_fd(), 0, 0, libc::POSIX_FADV_DONTNEED) };
+    let _ = rustix::fs::fadvise(file, 0, None, Advice::DontNeed);
 }
 
 pub fn sync_file_system(dir: &Path) -> io::Result<()> {
-    let dir = File::open(dir)?;
-    // SAFETY: the call takes no pointer.
-    check(unsafe { libc::syncfs(dir.as_raw_fd()) })
-}
-
-pub fn sync() {
-    // SAFETY: the call takes no argument.
-    unsafe { libc::sync() };
+    Ok(rustix::fs::syncfs(File::open(dir)?)?)
 }
 
 /// If the call fails, init exits, and the kernel panics and reboots.
-pub fn reboot(how: libc::c_int) -> ! {
+pub fn reboot(how: RebootCommand) -> ! {
     crate::log::previous::close();
     console::flush();
     crate::log::syslog::flush();
-    // SAFETY: the call takes no pointer.
-    unsafe { libc::reboot(how) };
+    let _ = rustix::system::reboot(how);
     std::process::exit(1)
 }
 
 fn set_affinity(thread: libc::pid_t, mask: &CpuMask) -> io::Result<()> {
     // SAFETY: the kernel reads at most the given size.
     check(unsafe { libc::sched_setaffinity(thread, size_of::<CpuMask>(), mask.as_ptr().cast()) })
-}
-
-fn text(text: &str) -> Result<CString, String> {
-    CString::new(text).context(text)
 }
 
 fn check(result: libc::c_int) -> io::Result<()> {

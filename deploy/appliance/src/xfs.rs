@@ -7,6 +7,7 @@
 use crate::disks::{self, Content, Disk};
 use crate::os::{self, Context};
 use crate::{console, devices, disk_fault, job};
+use rustix::mount::MountFlags;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, FileExt};
@@ -105,7 +106,11 @@ fn try_mount(uuid: &str, disk: Option<&Disk>) -> Result<(), String> {
             os::unmount(&dir)?;
         }
         create_mount_point(&uuid)?;
-        let flags = libc::MS_NOATIME | libc::MS_LAZYTIME | libc::MS_NOEXEC | libc::MS_NOSUID | libc::MS_NODEV;
+        let flags = MountFlags::NOATIME
+            | MountFlags::LAZYTIME
+            | MountFlags::NOEXEC
+            | MountFlags::NOSUID
+            | MountFlags::NODEV;
         os::mount(&device.ok_or("no single readable disk holds it")?, &dir, "xfs", flags, "")?;
         let boot_id = os::read("/proc/sys/kernel/random/boot_id");
         let result = check(Path::new(&dir)).and_then(|()| mark_remount(Path::new(&dir), &boot_id));
@@ -207,7 +212,7 @@ fn check_erasable(disk: &Disk, content: &Content) -> Result<(), String> {
             _ => continue,
         };
         let unsearchable = |error| format!("it cannot be searched for Kafka data: {error}");
-        os::mount(&format!("/dev/{name}"), &dir, kind, libc::MS_RDONLY, options).map_err(unsearchable)?;
+        os::mount(&format!("/dev/{name}"), &dir, kind, MountFlags::RDONLY, options).map_err(unsearchable)?;
         let is_found = has_log_dir(Path::new(&dir)).context(name);
         os::unmount(&dir)?;
         if is_found.map_err(unsearchable)? {

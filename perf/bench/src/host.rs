@@ -1,5 +1,9 @@
 //! Host support for the load generator: thread load, precise timers and the file descriptor limit.
 
+use rustix::process::{Resource, Rlimit};
+use rustix::time::ClockId;
+use std::num::NonZeroU64;
+
 /// Measures the share of time in which the calling thread was running or waiting for a CPU.
 pub struct LoadMeter {
     since_us: u64,
@@ -24,9 +28,7 @@ impl LoadMeter {
 
 /// A kernel without `schedstat` reports the CPU time alone.
 fn busy_us() -> u64 {
-    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: `time` lives through the call.
-    unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &raw mut time) };
+    let time = rustix::time::clock_gettime(ClockId::ThreadCPUTime);
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
     let waited_ns: u64 = text.split(' ').nth(1).and_then(|ns| ns.parse().ok()).unwrap_or(0);
     time.tv_sec as u64 * 1_000_000 + (time.tv_nsec as u64 + waited_ns) / 1000
@@ -35,19 +37,12 @@ fn busy_us() -> u64 {
 /// Threads started afterwards wake without the default timer slack of 50 µs, and may use all descriptors
 /// allowed.
 pub fn prepare() {
-    // SAFETY: `PR_SET_TIMERSLACK` takes a number.
-    unsafe { libc::prctl(libc::PR_SET_TIMERSLACK, 1 as libc::c_ulong) };
+    let _ = rustix::thread::set_current_timer_slack(Some(NonZeroU64::MIN));
     raise_open_files_limit();
 }
 
 /// Lets this process open as many descriptors as its hard limit allows.
 pub fn raise_open_files_limit() {
-    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: `limit` lives through both calls.
-    unsafe {
-        if libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) == 0 {
-            limit.rlim_cur = limit.rlim_max;
-            libc::setrlimit(libc::RLIMIT_NOFILE, &raw const limit);
-        }
-    }
+    let limit = rustix::process::getrlimit(Resource::Nofile);
+    let _ = rustix::process::setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
 }

@@ -8,6 +8,7 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::Arc;
 
 use protocol::Mono;
+use rustix::event::epoll::{self, CreateFlags, EventData, EventFlags};
 
 use super::pool::{FilePools, Finished};
 use super::{Backend, Bell, Calls, FileTask, Readiness, Ready, Wait, WatchKey};
@@ -33,8 +34,8 @@ pub struct Epoll {
 impl Epoll {
     /// Creates an epoll set that watches only the core's bell.
     pub fn new(bell: Arc<Bell>, pool: Arc<FilePools>) -> io::Result<Self> {
-        let set = wait::epoll()?;
-        wait::epoll_add(set.as_fd(), bell.event(), wait::IN | wait::EDGE, BELL)?;
+        let set = epoll::create(CreateFlags::CLOEXEC)?;
+        epoll::add(&set, bell.event(), EventData::new_u64(BELL), EventFlags::IN | EventFlags::ET)?;
         Ok(Self {
             set,
             events: EpollEvents::new(EVENTS_MAX),
@@ -76,8 +77,8 @@ impl Backend for Epoll {
 
     fn watch(&mut self, key: WatchKey, socket: BorrowedFd<'_>) -> io::Result<()> {
         self.calls.other += 1;
-        let events = wait::IN | wait::OUT | wait::RDHUP | wait::EDGE;
-        wait::epoll_add(self.set.as_fd(), socket, events, key.0)
+        let events = EventFlags::IN | EventFlags::OUT | EventFlags::RDHUP | EventFlags::ET;
+        Ok(epoll::add(&self.set, socket, EventData::new_u64(key.0), events)?)
     }
 
     fn unwatch(&mut self, _: WatchKey) {
@@ -86,7 +87,7 @@ impl Backend for Epoll {
 
     fn release(&mut self, _: WatchKey, socket: BorrowedFd<'_>) -> io::Result<()> {
         self.calls.other += 1;
-        wait::epoll_remove(self.set.as_fd(), socket)
+        Ok(epoll::delete(&self.set, socket)?)
     }
 
     fn start(&mut self, task: FileTask) {

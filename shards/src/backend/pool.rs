@@ -10,13 +10,16 @@
 //! disk none queues behind another kind.
 
 use std::io;
+use std::num::NonZeroU64;
 use std::sync::Arc;
+
+use rustix::fs::{Advice, FallocateFlags};
 
 use super::SMALL_SIZE_MAX;
 use super::{FileOp, FileTask, gather};
 use crate::files::disk;
 use crate::mailbox::Mailbox;
-use crate::sys;
+use crate::sys::{self, file::borrow};
 use crate::workers::{Tasks, Workers};
 
 /// A core's queue of completed operations.
@@ -108,19 +111,25 @@ pub fn perform(task: &mut FileTask) -> io::Result<usize> {
         }
         FileOp::Read { buffer, position, len, is_hinted, .. } => {
             for (from, len) in super::hints(*position, *len).filter(|_| *is_hinted) {
-                sys::file::advise(fd, from, len, libc::POSIX_FADV_WILLNEED);
+                let _ = rustix::fs::fadvise(borrow(&fd), from, NonZeroU64::new(len as u64), Advice::WillNeed);
             }
             let have = buffer.bytes.len();
             sys::file::pread(fd, &mut buffer.bytes, *len - have, *position + have as u64)
         }
         FileOp::Direct(read) => read.perform(),
         FileOp::Open(disk) => task.file.get(&**disk).map(|_| 0),
-        FileOp::Sync => sys::file::fdatasync(fd).map(|()| 0),
+        FileOp::Sync => {
+            rustix::fs::fdatasync(borrow(&fd))?;
+            Ok(0)
+        }
         FileOp::MarkFailedSync { .. } => {
             task.file.get_if_open().into_iter().for_each(storage::File::sync_failed);
             Ok(0)
         }
-        FileOp::Allocate { from, len } => sys::file::allocate_keeping_size(fd, *from, *len).map(|()| 0),
+        FileOp::Allocate { from, len } => {
+            rustix::fs::fallocate(borrow(&fd), FallocateFlags::KEEP_SIZE, *from, *len)?;
+            Ok(0)
+        }
     }
 }
 

@@ -17,6 +17,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use broker::node::activity::{DirActivity, InFlight, Operation};
 use broker::node::disk_budget::DiskBudget;
 use protocol::Map;
+use rustix::fs::{Advice, FallocateFlags, OFlags};
 use storage::file::{DirEntry, ReserveUse};
 use storage::jobs::boot::BootNote;
 use storage::jobs::disk::{self, StdDisk};
@@ -53,7 +54,7 @@ struct LogDir {
 
 impl LogDir {
     fn sync(&self) -> io::Result<()> {
-        let synced = sys::file::sync_filesystem(self.open.as_raw_fd());
+        let synced = rustix::fs::syncfs(&self.open).map_err(io::Error::from);
         synced.and_then(|()| self.failures.check_write_back()).inspect_err(|_| self.failures.sync_failed())
     }
 
@@ -131,8 +132,8 @@ impl RealFile {
     /// The kernel's read-ahead bypasses the gate. Once begun, it goes on even after it has been turned off.
     fn set_read_ahead(&self, is_on: bool) {
         if self.reads_ahead.swap(is_on, Ordering::Relaxed) != is_on {
-            let advice = if is_on { libc::POSIX_FADV_NORMAL } else { libc::POSIX_FADV_RANDOM };
-            sys::file::advise(self.file().as_raw_fd(), 0, 0, advice);
+            let advice = if is_on { Advice::Normal } else { Advice::Random };
+            let _ = rustix::fs::fadvise(self.file(), 0, None, advice);
         }
     }
 
@@ -315,7 +316,7 @@ impl File for RealFile {
 
     fn allocate(&self, from: u64, len: u64) -> io::Result<()> {
         let _in_flight = self.begin(Operation::Write);
-        sys::file::allocate_keeping_size(self.file().as_raw_fd(), from, len)
+        Ok(rustix::fs::fallocate(self.file(), FallocateFlags::KEEP_SIZE, from, len)?)
     }
 
     fn set_modified(&self, time: protocol::Timestamp) -> io::Result<()> {
@@ -436,7 +437,7 @@ impl Disk for RealDisk {
             _ => None,
         };
         let file = disk::open(path, mode)?;
-        sys::file::keep_access_time(file.as_raw_fd());
+        sys::file::keep_access_time(&file, OFlags::empty());
         Ok(self.wrap(path, file, false))
     }
 
@@ -507,7 +508,7 @@ impl Disk for RealDisk {
         let _in_flight = self.begin(path, Operation::Sync);
         match self.log_dir_of(path) {
             Some(dir) => dir.sync(),
-            None => sys::file::sync_filesystem(fs::File::open(path)?.as_raw_fd()),
+            None => Ok(rustix::fs::syncfs(fs::File::open(path)?)?),
         }
     }
 

@@ -29,7 +29,7 @@ pub fn locate(fd: i32, position: u64, len: u64, mincore: Mincore) -> Location {
     let cached = if mincore == Mincore::Always { None } else { file::cached(fd, begin, size).ok() };
     let is_cached = match cached {
         Some(cached) if cached.all >= size => true,
-        Some(cached) if mincore != Mincore::UnlessCached => match file::size(fd) {
+        Some(cached) if mincore != Mincore::UnlessCached => match size_of_file(fd) {
             Ok(end) if cached.all >= end.next_multiple_of(page_size).saturating_sub(begin) => true,
             end => return Location::Disk(end.ok().filter(|_| cached.unwritten == 0)),
         },
@@ -38,6 +38,10 @@ pub fn locate(fd: i32, position: u64, len: u64, mincore: Mincore) -> Location {
         _ => file::is_filled(fd, position, len).unwrap_or_else(|_| !file::would_block(fd, position)),
     };
     if is_cached { Location::Cached } else { Location::Disk(None) }
+}
+
+fn size_of_file(fd: i32) -> rustix::io::Result<u64> {
+    rustix::fs::fstat(file::borrow(&fd)).map(|stat| stat.st_size as u64)
 }
 
 /// The start and length of a range in whole pages.

@@ -338,8 +338,7 @@ fn reading_a_segment_does_not_update_its_access_time() {
     let core = Core::new("atime", EXT4);
     let file = core.file("a/0");
     let fd = core.files.descriptor(&file).unwrap();
-    // SAFETY: plain call without pointers.
-    assert_ne!(unsafe { libc::fcntl(fd, libc::F_GETFL) } & libc::O_NOATIME, 0);
+    assert!(rustix::fs::fcntl_getfl(sys::file::borrow(&fd)).unwrap().contains(rustix::fs::OFlags::NOATIME));
 }
 
 #[test]

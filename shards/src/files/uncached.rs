@@ -1,7 +1,6 @@
 //! Blocking direct reads at any position, for scrubbing. They return the disk's bytes, and neither add pages
 //! to the page cache nor drop any. Unlike the reads of `direct`, they are made also if the range is cached.
 
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::{fs, io};
@@ -17,7 +16,7 @@ pub(super) const READ_BYTES_MAX: usize = 128 << 10;
 pub(super) fn open(path: &Path) -> io::Result<Option<fs::File>> {
     match fs::OpenOptions::new().read(true).custom_flags(libc::O_DIRECT).open(path) {
         Ok(file) => {
-            sys::file::set_status_flags(file.as_raw_fd(), libc::O_DIRECT | libc::O_NOATIME);
+            sys::file::keep_access_time(&file, rustix::fs::OFlags::DIRECT);
             Ok(Some(file))
         }
         Err(error) if error.raw_os_error() == Some(libc::EINVAL) => Ok(None),
@@ -40,7 +39,9 @@ pub(super) fn read_at(file: &fs::File, buf: &mut [u8], position: u64) -> io::Res
 
 #[cfg(test)]
 mod tests {
+    use std::os::fd::AsRawFd;
     use storage::Disk;
+
     use storage::file::read_full;
 
     use super::*;

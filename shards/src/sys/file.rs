@@ -1,13 +1,15 @@
 //! File system calls that the standard library does not wrap.
 //!
-//! Descriptors are raw integers, because the file trait returns them that way. The caller keeps the file open
-//! during the call. An invalid descriptor only makes the call fail.
+//! A segment's descriptor is a raw integer, because the file trait returns it that way. The caller keeps the
+//! file open during the call.
 
-use std::io::{self, IoSlice};
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::io::{self, IoSlice, IoSliceMut};
+use std::os::fd::{BorrowedFd, OwnedFd, RawFd};
 use std::os::unix::fs::OpenOptionsExt;
 
 use bytes::BytesMut;
+use rustix::fs::{Access, AtFlags, CWD, OFlags};
+use rustix::io::{Errno, ReadWriteFlags};
 use storage::DiskSpace;
 
 use super::aligned_buffers::{ALIGNED_BUFFER_SIZE, AlignedBuffer};
@@ -15,6 +17,12 @@ use super::check;
 
 /// Slices of one vectored write. The kernel takes 1024; beyond 64 they cost more than they save.
 pub const SLICES_MAX: usize = 64;
+
+/// The descriptor of an open file, as `rustix` takes it.
+pub fn borrow(file: &RawFd) -> BorrowedFd<'_> {
+    // SAFETY: the caller keeps the file open.
+    unsafe { BorrowedFd::borrow_raw(*file) }
+}
 
 /// Writes the slices at `position`; may write less.
 pub fn pwritev(file: i32, slices: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
@@ -47,11 +55,10 @@ pub fn pread(file: i32, bytes: &mut BytesMut, len: usize, position: u64) -> io::
 
 /// Fails only with EACCES. An old seccomp profile rejects the call itself with EPERM.
 pub fn check_writable(path: &std::path::Path) -> io::Result<()> {
-    let path = std::ffi::CString::new(path.as_os_str().as_encoded_bytes())?;
-    // SAFETY: the path ends with a zero byte, and outlives the call.
-    let result = unsafe { libc::faccessat(libc::AT_FDCWD, path.as_ptr(), libc::W_OK, libc::AT_EACCESS) };
-    let error = check(result as isize).err();
-    error.filter(|error| error.raw_os_error() == Some(libc::EACCES)).map_or(Ok(()), Err)
+    match rustix::fs::accessat(CWD, path, Access::WRITE_OK, AtFlags::EACCESS) {
+        Err(Errno::ACCESS) => Err(Errno::ACCESS.into()),
+        _ => Ok(()),
+    }
 }
 
 /// Opens a file again for reading. It uses the descriptor, since the path may refer to another file by now.
@@ -62,41 +69,20 @@ pub fn open_again(file: i32, flags: i32) -> io::Result<std::fs::File> {
 /// Opens a file again for direct I/O.
 pub fn open_direct(file: i32) -> io::Result<OwnedFd> {
     let direct = open_again(file, libc::O_DIRECT)?;
-    set_status_flags(direct.as_raw_fd(), libc::O_DIRECT | libc::O_NOATIME);
+    keep_access_time(&direct, OFlags::DIRECT);
     Ok(direct.into())
 }
 
-/// `posix_fadvise`. A `len` of 0 means the rest of the file.
-pub fn advise(file: i32, position: u64, len: usize, advice: i32) {
-    // SAFETY: plain call without pointers.
-    unsafe { libc::posix_fadvise(file, position as libc::off_t, len as libc::off_t, advice) };
-}
-
-/// Keeps reads of a file that was opened without status flags from updating its access time. With `relatime`
-/// the first read after each append would update it, and would wait for the file system's journal.
-pub fn keep_access_time(file: i32) {
-    set_status_flags(file, libc::O_NOATIME);
-}
-
-/// Only a file's owner may set `O_NOATIME`; for other users the flags stay as they are.
-pub fn set_status_flags(file: i32, flags: i32) {
-    // SAFETY: plain call without pointers.
-    unsafe { libc::fcntl(file, libc::F_SETFL, flags) };
-}
-
-/// The magic number of the file system that holds a file.
-pub fn filesystem_kind(file: i32) -> io::Result<u32> {
-    let mut stat = std::mem::MaybeUninit::<libc::statfs>::zeroed();
-    // SAFETY: `stat` is large enough for the result.
-    check(unsafe { libc::fstatfs(file, stat.as_mut_ptr()) as isize })?;
-    // SAFETY: zeroed memory is a valid statfs, and the call has filled it.
-    Ok(unsafe { stat.assume_init() }.f_type as u32)
+/// Keeps reads of a file from updating its access time. With `relatime` the first read after each append
+/// would update it, and would wait for the file system's journal. `flags` are the status flags that the file
+/// was opened with. Only a file's owner may set `O_NOATIME`; for other users the flags stay as they are.
+pub fn keep_access_time(file: &std::fs::File, flags: OFlags) {
+    let _ = rustix::fs::fcntl_setfl(file, flags | OFlags::NOATIME);
 }
 
 /// The size of the kernel's pages: 4 KiB on x86-64, and up to 64 KiB on aarch64.
 pub fn page_size() -> u64 {
-    // SAFETY: plain call without pointers. The C library needs no system call for it.
-    u64::try_from(unsafe { libc::sysconf(libc::_SC_PAGESIZE) }).unwrap_or(4096)
+    rustix::param::page_size() as u64
 }
 
 /// Reads with direct I/O; `position` and `len` must be page-aligned. Does not wait for writers of the file.
@@ -113,9 +99,8 @@ pub fn would_block(file: i32, position: u64) -> bool {
 
 /// Reads as far as the page cache has the bytes. Fails with `WouldBlock` if it lacks the first.
 pub fn try_pread(file: i32, bytes: &mut [u8], position: u64) -> io::Result<usize> {
-    let slice = libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: bytes.len() };
-    // SAFETY: the slice describes `bytes`, which nothing else uses meanwhile.
-    check(unsafe { libc::preadv2(file, &raw const slice, 1, position as libc::off_t, libc::RWF_NOWAIT) })
+    let slices = &mut [IoSliceMut::new(bytes)];
+    Ok(rustix::io::preadv2(borrow(&file), slices, position, ReadWriteFlags::NOWAIT)?)
 }
 
 /// The bytes of a range that are in the page cache.
@@ -162,20 +147,6 @@ pub fn is_filled(file: i32, position: u64, len: u64) -> io::Result<bool> {
 /// The system call number, which is the same on all architectures.
 const SYS_CACHESTAT: libc::c_long = 451;
 
-pub fn size(file: i32) -> io::Result<u64> {
-    let mut stat = std::mem::MaybeUninit::<libc::stat>::zeroed();
-    // SAFETY: `stat` is large enough for the result.
-    check(unsafe { libc::fstat(file, stat.as_mut_ptr()) as isize })?;
-    // SAFETY: zeroed memory is a valid stat, and the call has filled it.
-    Ok(unsafe { stat.assume_init() }.st_size as u64)
-}
-
-/// Syncs the file's data and the metadata needed to read it.
-pub fn fdatasync(file: i32) -> io::Result<()> {
-    // SAFETY: plain call without pointers.
-    check(unsafe { libc::fdatasync(file) as isize }).map(drop)
-}
-
 /// Starts writing the dirty pages of a range. No `SYNC_FILE_RANGE_WAIT_*` flag is set, since the call would
 /// then consume the write error that the next sync must report.
 pub fn start_write_back(file: i32, range: std::ops::Range<u64>) {
@@ -195,29 +166,9 @@ pub fn wait_for_write_back(file: i32, range: std::ops::Range<u64>) -> io::Result
         .map(drop)
 }
 
-/// Syncs the filesystem of an open file. Returns any write-back error that has not been reported yet.
-pub fn sync_filesystem(file: i32) -> io::Result<()> {
-    // SAFETY: plain call without pointers.
-    check(unsafe { libc::syncfs(file) as isize }).map(drop)
-}
-
-/// Preallocates space without changing the file's length.
-pub fn allocate_keeping_size(file: i32, from: u64, len: u64) -> io::Result<()> {
-    let mode = libc::FALLOC_FL_KEEP_SIZE;
-    // SAFETY: plain call without pointers.
-    check(unsafe { libc::fallocate(file, mode, from as libc::off_t, len as libc::off_t) as isize }).map(drop)
-}
-
 /// The space of the filesystem that contains `path`.
 pub fn space(path: &std::path::Path) -> io::Result<DiskSpace> {
-    use std::os::unix::ffi::OsStrExt;
-    let path = std::ffi::CString::new(path.as_os_str().as_bytes())
-        .map_err(|_| io::Error::new(io::ErrorKind::InvalidInput, "path holds a zero byte"))?;
-    let mut stat = std::mem::MaybeUninit::<libc::statvfs>::zeroed();
-    // SAFETY: `path` is NUL-terminated and `stat` is large enough for the result.
-    check(unsafe { libc::statvfs(path.as_ptr(), stat.as_mut_ptr()) as isize })?;
-    // SAFETY: zeroed memory is a valid statvfs, and the call has filled it.
-    let stat = unsafe { stat.assume_init() };
+    let stat = rustix::fs::statvfs(path)?;
     Ok(DiskSpace {
         total_bytes: stat.f_blocks.saturating_mul(stat.f_frsize),
         free_bytes: stat.f_bavail.saturating_mul(stat.f_frsize),

@@ -5,14 +5,18 @@
 //! - every descriptor created here is close-on-exec and non-blocking.
 
 use std::io::{self, IoSlice};
-use std::mem::{self, MaybeUninit};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
+use std::mem;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
+use rustix::io::Errno;
+use rustix::net::{AddressFamily, Shutdown, SocketAddrAny, SocketFlags, SocketType, sockopt};
 
 use super::{check, wait};
+
+const SOCKET_FLAGS: SocketFlags = SocketFlags::NONBLOCK.union(SocketFlags::CLOEXEC);
 
 /// Receives at most `max` bytes into the spare capacity of `bytes`. Returns 0 at the end of the stream.
 pub fn recv(socket: BorrowedFd<'_>, bytes: &mut BytesMut, max: usize) -> io::Result<usize> {
@@ -58,40 +62,15 @@ pub fn cork(socket: BorrowedFd<'_>, is_on: bool) -> io::Result<()> {
 
 /// Accepts the next pending connection.
 pub fn accept(listener: BorrowedFd<'_>) -> io::Result<(OwnedFd, SocketAddr)> {
-    let mut storage = MaybeUninit::<libc::sockaddr_storage>::zeroed();
-    let mut len = size_of::<libc::sockaddr_storage>() as libc::socklen_t;
-    // SAFETY: the kernel writes at most `len` bytes into `storage`.
-    let fd = check(unsafe {
-        libc::accept4(
-            listener.as_raw_fd(),
-            storage.as_mut_ptr().cast(),
-            &raw mut len,
-            libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC,
-        ) as isize
-    })?;
-    // SAFETY: accept4 returned a descriptor that nothing else owns.
-    let socket = unsafe { OwnedFd::from_raw_fd(fd as i32) };
-    // SAFETY: zeroed storage is valid for every field, written or not.
-    let address = parse_address(unsafe { storage.assume_init_ref() });
-    Ok((socket, address))
+    let (socket, address) = rustix::net::acceptfrom_with(listener, SOCKET_FLAGS)?;
+    Ok((socket, canonical(address)))
 }
 
-/// The address in a sockaddr; an IPv4 address that came over an IPv6 socket is shown as IPv4.
-fn parse_address(storage: &libc::sockaddr_storage) -> SocketAddr {
-    match i32::from(storage.ss_family) {
-        libc::AF_INET => {
-            // SAFETY: the family identifies the type in the storage, which is large enough for both types.
-            let v4 = unsafe { &*(&raw const *storage).cast::<libc::sockaddr_in>() };
-            let ip = Ipv4Addr::from(u32::from_be(v4.sin_addr.s_addr));
-            SocketAddr::new(IpAddr::V4(ip), u16::from_be(v4.sin_port))
-        }
-        libc::AF_INET6 => {
-            // SAFETY: as above.
-            let v6 = unsafe { &*(&raw const *storage).cast::<libc::sockaddr_in6>() };
-            let ip = Ipv6Addr::from(v6.sin6_addr.s6_addr);
-            SocketAddr::new(IpAddr::V6(ip).to_canonical(), u16::from_be(v6.sin6_port))
-        }
-        _ => SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0),
+/// Shows an IPv4 address that came over an IPv6 socket as IPv4, and drops the scope of an IPv6 address.
+fn canonical(address: Option<SocketAddrAny>) -> SocketAddr {
+    match address.and_then(|address| SocketAddr::try_from(address).ok()) {
+        Some(address) => SocketAddr::new(address.ip().to_canonical(), address.port()),
+        None => SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)),
     }
 }
 
@@ -99,55 +78,44 @@ fn parse_address(storage: &libc::sockaddr_storage) -> SocketAddr {
 /// that accepted sockets inherit it; `None` leaves it to the kernel.
 pub fn listen(address: SocketAddr, backlog: i32, receive_buffer: Option<i32>) -> io::Result<OwnedFd> {
     let socket = tcp_socket(address)?;
-    set_option(&socket, libc::SOL_SOCKET, libc::SO_REUSEADDR, 1)?;
+    sockopt::set_socket_reuseaddr(&socket, true)?;
     if address.is_ipv6() {
-        set_option(
-            &socket,
-            libc::IPPROTO_IPV6,
-            libc::IPV6_V6ONLY,
-            i32::from(!address.ip().is_unspecified()),
-        )?;
+        sockopt::set_ipv6_v6only(&socket, !address.ip().is_unspecified())?;
     }
     if let Some(bytes) = receive_buffer {
         set_option(&socket, libc::SOL_SOCKET, libc::SO_RCVBUF, bytes)?;
     }
-    call_with_address(libc::bind, &socket, address)?;
+    rustix::net::bind(&socket, &address)?;
     start_listening(&socket, backlog)?;
     Ok(socket)
 }
 
 pub fn start_listening(socket: &OwnedFd, backlog: i32) -> io::Result<()> {
-    set_option(socket, libc::SOL_SOCKET, libc::SO_REUSEADDR, 1)?;
-    // SAFETY: plain call without pointers.
-    check(unsafe { libc::listen(socket.as_raw_fd(), backlog.max(1)) as isize }).map(drop)
+    sockopt::set_socket_reuseaddr(socket, true)?;
+    Ok(rustix::net::listen(socket, backlog.max(1))?)
 }
 
 /// Makes a listening socket refuse connections, and resets those in its queue. The socket keeps its port:
 /// another could bind to that only if both had SO_REUSEADDR, or if this one had never listened.
 pub fn stop_listening(socket: &OwnedFd) -> io::Result<()> {
     let address = local_address(socket)?;
-    // SAFETY: plain call without pointers.
-    check(unsafe { libc::shutdown(socket.as_raw_fd(), libc::SHUT_RD) as isize })?;
+    rustix::net::shutdown(socket, Shutdown::Read)?;
     // The kernel has released the port if it had chosen it. Otherwise this fails, as the socket is bound.
-    let _ = call_with_address(libc::bind, socket, address);
-    set_option(socket, libc::SOL_SOCKET, libc::SO_REUSEADDR, 0)
+    let _ = rustix::net::bind(socket, &address);
+    Ok(sockopt::set_socket_reuseaddr(socket, false)?)
 }
 
 /// A socket of the family of `address`.
 pub fn tcp_socket(address: SocketAddr) -> io::Result<OwnedFd> {
-    let family = if address.is_ipv4() { libc::AF_INET } else { libc::AF_INET6 };
-    let kind = libc::SOCK_STREAM | libc::SOCK_CLOEXEC | libc::SOCK_NONBLOCK;
-    // SAFETY: plain call without pointers.
-    let fd = check(unsafe { libc::socket(family, kind, 0) as isize })?;
-    // SAFETY: socket() returned a descriptor that nothing else owns.
-    Ok(unsafe { OwnedFd::from_raw_fd(fd as i32) })
+    let family = if address.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
+    Ok(rustix::net::socket_with(family, SocketType::STREAM, SOCKET_FLAGS, None)?)
 }
 
 /// Connects a new socket, and waits for the result.
 pub fn connect(socket: &OwnedFd, address: SocketAddr, timeout: Duration) -> io::Result<()> {
-    match call_with_address(libc::connect, socket, address) {
-        Err(error) if error.raw_os_error() == Some(libc::EINPROGRESS) => {}
-        result => return result,
+    match rustix::net::connect(socket, &address) {
+        Err(Errno::INPROGRESS) => {}
+        result => return Ok(result?),
     }
     let began = Instant::now();
     let mut ready = Vec::new();
@@ -156,10 +124,7 @@ pub fn connect(socket: &OwnedFd, address: SocketAddr, timeout: Duration) -> io::
         let left_ms = i32::try_from(left.as_micros().div_ceil(1000)).unwrap_or(i32::MAX);
         wait::poll([(socket.as_fd(), wait::OUT)], &mut ready, left_ms)?;
         if ready == [true] {
-            return match option(socket, libc::SOL_SOCKET, libc::SO_ERROR)? {
-                0 => Ok(()),
-                errno => Err(io::Error::from_raw_os_error(errno)),
-            };
+            return sockopt::socket_error(socket)?.map_err(io::Error::from);
         }
         if left.is_zero() {
             return Err(io::ErrorKind::TimedOut.into());
@@ -167,52 +132,16 @@ pub fn connect(socket: &OwnedFd, address: SocketAddr, timeout: Duration) -> io::
     }
 }
 
-/// `bind` or `connect`.
-type AddressCall = unsafe extern "C" fn(i32, *const libc::sockaddr, libc::socklen_t) -> i32;
-
-fn call_with_address(call: AddressCall, socket: &OwnedFd, address: SocketAddr) -> io::Result<()> {
-    let result = match address {
-        SocketAddr::V4(v4) => {
-            // SAFETY: an all-zero sockaddr_in is valid.
-            let mut raw: libc::sockaddr_in = unsafe { mem::zeroed() };
-            raw.sin_family = libc::AF_INET as libc::sa_family_t;
-            raw.sin_port = v4.port().to_be();
-            raw.sin_addr.s_addr = u32::from(*v4.ip()).to_be();
-            let len = size_of::<libc::sockaddr_in>() as libc::socklen_t;
-            // SAFETY: `raw` is a sockaddr of the length given.
-            unsafe { call(socket.as_raw_fd(), (&raw const raw).cast(), len) }
-        }
-        SocketAddr::V6(v6) => {
-            // SAFETY: an all-zero sockaddr_in6 is valid.
-            let mut raw: libc::sockaddr_in6 = unsafe { mem::zeroed() };
-            raw.sin6_family = libc::AF_INET6 as libc::sa_family_t;
-            raw.sin6_port = v6.port().to_be();
-            raw.sin6_scope_id = v6.scope_id();
-            raw.sin6_addr.s6_addr = v6.ip().octets();
-            let len = size_of::<libc::sockaddr_in6>() as libc::socklen_t;
-            // SAFETY: as above.
-            unsafe { call(socket.as_raw_fd(), (&raw const raw).cast(), len) }
-        }
-    };
-    check(result as isize).map(drop)
-}
-
 /// The bound address of a socket, with the actual port if port 0 was requested.
 pub fn local_address(socket: &OwnedFd) -> io::Result<SocketAddr> {
-    let mut storage = MaybeUninit::<libc::sockaddr_storage>::zeroed();
-    let mut len = size_of::<libc::sockaddr_storage>() as libc::socklen_t;
-    // SAFETY: the kernel writes at most `len` bytes into `storage`.
-    let result = unsafe { libc::getsockname(socket.as_raw_fd(), storage.as_mut_ptr().cast(), &raw mut len) };
-    check(result as isize)?;
-    // SAFETY: zeroed storage is valid for every field, written or not.
-    Ok(parse_address(unsafe { storage.assume_init_ref() }))
+    Ok(canonical(Some(rustix::net::getsockname(socket)?)))
 }
 
 /// Configures an accepted socket: `TCP_NODELAY`, keep-alive probes and the send buffer size. The peer may
 /// have disconnected already, so errors are left for the first receive to report.
 pub fn prepare(socket: &OwnedFd, send_buffer: Option<i32>) {
-    let _ = set_option(socket, libc::IPPROTO_TCP, libc::TCP_NODELAY, 1);
-    let _ = set_option(socket, libc::SOL_SOCKET, libc::SO_KEEPALIVE, 1);
+    let _ = sockopt::set_tcp_nodelay(socket, true);
+    let _ = sockopt::set_socket_keepalive(socket, true);
     if let Some(bytes) = send_buffer {
         let _ = set_option(socket, libc::SOL_SOCKET, libc::SO_SNDBUF, bytes);
     }
@@ -236,6 +165,5 @@ pub(super) fn set_option(socket: &impl AsRawFd, level: i32, name: i32, value: i3
 
 /// Ends a connection in both directions, and leaves its descriptor open.
 pub fn shut_down(socket: i32) {
-    // SAFETY: the call takes no pointer.
-    unsafe { libc::shutdown(socket, libc::SHUT_RDWR) };
+    let _ = rustix::net::shutdown(super::file::borrow(&socket), Shutdown::Both);
 }

@@ -5,6 +5,8 @@
 use std::os::fd::{AsRawFd, BorrowedFd, OwnedFd};
 use std::time::Duration;
 
+use rustix::net::sockopt;
+
 use super::net::{option, set_option, tcp_socket};
 
 /// From Linux 6.15 on.
@@ -22,9 +24,9 @@ const RTO_MIN_US: [i32; 2] = [8_000, 20_000];
 const DELACK_MAX_US: i32 = 4_000;
 /// Kafka's default for both buffers, which its sample files repeat.
 const SAMPLE_BUFFER_SIZE: i32 = 102_400;
-/// An idle link is probed after so many seconds, and then every second.
-const KEEPALIVE_IDLE_SECONDS: i32 = 2;
-const USER_TIMEOUT_MS: i32 = 5_000;
+/// An idle link is probed after this time, and then every second.
+const KEEPALIVE_IDLE: Duration = Duration::from_secs(2);
+const USER_TIMEOUT_MS: u32 = 5_000;
 
 /// Parts of `tcp_info`. The counters are of the connection's whole life, and wrap.
 #[derive(Clone, Copy, Default, Debug)]
@@ -79,9 +81,9 @@ pub fn tune_accepted_link(socket: &OwnedFd) {
 /// Breaks a connection whose peer's kernel has stopped acknowledging, as behind a firewall that has forgotten
 /// the connection. A slow or paused process keeps it, unless its receive buffer stays full for as long.
 pub fn detect_lost_peer(socket: &OwnedFd) {
-    let _ = set_option(socket, libc::IPPROTO_TCP, libc::TCP_KEEPIDLE, KEEPALIVE_IDLE_SECONDS);
-    let _ = set_option(socket, libc::IPPROTO_TCP, libc::TCP_KEEPINTVL, 1);
-    let _ = set_option(socket, libc::IPPROTO_TCP, libc::TCP_USER_TIMEOUT, USER_TIMEOUT_MS);
+    let _ = sockopt::set_tcp_keepidle(socket, KEEPALIVE_IDLE);
+    let _ = sockopt::set_tcp_keepintvl(socket, Duration::from_secs(1));
+    let _ = sockopt::set_tcp_user_timeout(socket, USER_TIMEOUT_MS);
 }
 
 /// How long ago the last data arrived (`tcpi_last_data_recv`).

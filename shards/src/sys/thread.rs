@@ -4,6 +4,9 @@ use std::mem;
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use rustix::process::{Resource, Rlimit};
+use rustix::thread::gettid;
+
 use crate::cpus::{self, NUMBERS_END, Usable};
 
 /// Ignores poisoning, since a panic ends the process.
@@ -13,10 +16,7 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Lowers the priority of the calling thread; on Linux niceness belongs to the thread.
 pub fn set_low_priority(nice: i32) {
-    // SAFETY: plain calls without pointers.
-    let thread = unsafe { libc::syscall(libc::SYS_gettid) };
-    // SAFETY: as above.
-    unsafe { libc::setpriority(libc::PRIO_PROCESS, thread as libc::id_t, nice) };
+    let _ = rustix::process::setpriority_process(Some(gettid()), nice);
 }
 
 /// The first version of the kernel's `sched_attr`, for `sched_setattr`.
@@ -131,8 +131,7 @@ pub fn set_affinity(cpus: &[usize]) {
 
 /// Like [`set_affinity`], for every thread of the process but the caller.
 pub fn set_affinity_of_other_threads(cpus: &[usize]) {
-    // SAFETY: a plain call without pointers.
-    let own = unsafe { libc::syscall(libc::SYS_gettid) } as libc::pid_t;
+    let own = gettid().as_raw_pid();
     let tasks = std::fs::read_dir("/proc/self/task").into_iter().flatten().flatten();
     let threads: Vec<libc::pid_t> =
         tasks.filter_map(|task| task.file_name().to_str()?.parse().ok()).collect();
@@ -213,26 +212,18 @@ pub fn clock_ns(clock: libc::clockid_t) -> u64 {
 
 /// Raises the soft limit of open descriptors to the hard limit, and returns the resulting limit.
 pub fn raise_descriptor_limit() -> u64 {
-    raise_limit(libc::RLIMIT_NOFILE as _).unwrap_or(1024)
+    raise_limit(Resource::Nofile).unwrap_or(u64::MAX)
 }
 
 /// Raises the soft limit of locked memory to the hard limit. Some kernels charge rings against it.
 pub fn raise_locked_memory_limit() {
-    raise_limit(libc::RLIMIT_MEMLOCK as _);
+    raise_limit(Resource::Memlock);
 }
 
-fn raise_limit(resource: u8) -> Option<u64> {
-    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: the kernel fills one rlimit.
-    if unsafe { libc::getrlimit(resource.into(), &raw mut limit) } != 0 {
-        return None;
-    }
-    if limit.rlim_cur < limit.rlim_max {
-        let wanted = libc::rlimit { rlim_cur: limit.rlim_max, rlim_max: limit.rlim_max };
-        // SAFETY: the kernel reads one rlimit.
-        if unsafe { libc::setrlimit(resource.into(), &raw const wanted) } == 0 {
-            return Some(wanted.rlim_cur);
-        }
-    }
-    Some(limit.rlim_cur)
+/// Returns the resulting soft limit, if there is one.
+fn raise_limit(resource: Resource) -> Option<u64> {
+    let limit = rustix::process::getrlimit(resource);
+    let raised = Rlimit { current: limit.maximum, ..limit };
+    let is_raised = raised != limit && rustix::process::setrlimit(resource, raised).is_ok();
+    if is_raised { raised.current } else { limit.current }
 }

@@ -3,7 +3,10 @@
 //! A wait that a signal interrupts returns no events.
 
 use std::io;
-use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
+use std::os::fd::{AsRawFd, BorrowedFd, OwnedFd};
+
+use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec};
+use rustix::io::Errno;
 
 use super::check;
 
@@ -20,10 +23,7 @@ pub const EDGE: u32 = libc::EPOLLET as u32;
 
 /// A counter that wakes the thread that polls it.
 pub fn eventfd() -> io::Result<OwnedFd> {
-    // SAFETY: plain call without pointers.
-    let fd = check(unsafe { libc::eventfd(0, libc::EFD_NONBLOCK | libc::EFD_CLOEXEC) as isize })?;
-    // SAFETY: eventfd() returned a descriptor that nothing else owns.
-    Ok(unsafe { OwnedFd::from_raw_fd(fd as i32) })
+    Ok(rustix::event::eventfd(0, EventfdFlags::NONBLOCK | EventfdFlags::CLOEXEC)?)
 }
 
 /// Increments the counter. If the counter is full, its pollers have already been woken.
@@ -35,35 +35,7 @@ pub fn raise(event: BorrowedFd<'_>) {
 
 /// Sets the counter back to 0.
 pub fn lower(event: BorrowedFd<'_>) {
-    let mut count = 0u64;
-    // SAFETY: eight writable bytes.
-    unsafe { libc::read(event.as_raw_fd(), (&raw mut count).cast(), 8) };
-}
-
-/// A new epoll set.
-pub fn epoll() -> io::Result<OwnedFd> {
-    // SAFETY: plain call without pointers.
-    let fd = check(unsafe { libc::epoll_create1(libc::EPOLL_CLOEXEC) as isize })?;
-    // SAFETY: epoll_create1() returned a descriptor that nothing else owns.
-    Ok(unsafe { OwnedFd::from_raw_fd(fd as i32) })
-}
-
-/// Adds a descriptor to the set. Closing the descriptor removes it.
-pub fn epoll_add(set: BorrowedFd<'_>, fd: BorrowedFd<'_>, events: u32, key: u64) -> io::Result<()> {
-    let mut event = libc::epoll_event { events, u64: key };
-    // SAFETY: `event` lives across the call.
-    let result =
-        unsafe { libc::epoll_ctl(set.as_raw_fd(), libc::EPOLL_CTL_ADD, fd.as_raw_fd(), &raw mut event) };
-    check(result as isize).map(drop)
-}
-
-/// Removes a descriptor that stays open.
-pub fn epoll_remove(set: BorrowedFd<'_>, fd: BorrowedFd<'_>) -> io::Result<()> {
-    // SAFETY: this operation ignores the event.
-    let result = unsafe {
-        libc::epoll_ctl(set.as_raw_fd(), libc::EPOLL_CTL_DEL, fd.as_raw_fd(), std::ptr::null_mut())
-    };
-    check(result as isize).map(drop)
+    let _ = rustix::io::read(event, &mut [0; 8]);
 }
 
 /// The event buffer of one wait.
@@ -106,21 +78,16 @@ pub fn poll<'a>(
     ready: &mut Vec<bool>,
     timeout_ms: i32,
 ) -> io::Result<()> {
-    let entry = |(fd, events): (BorrowedFd<'_>, u32)| libc::pollfd {
-        fd: fd.as_raw_fd(),
-        events: events as i16,
-        revents: 0,
-    };
-    let mut polled: Vec<libc::pollfd> = fds.into_iter().map(entry).collect();
-    // SAFETY: the pointer and length describe `polled`.
-    let result =
-        check(unsafe { libc::poll(polled.as_mut_ptr(), polled.len() as libc::nfds_t, timeout_ms) as isize });
-    if let Err(error) = result
-        && error.kind() != io::ErrorKind::Interrupted
-    {
-        return Err(error);
+    let entry =
+        |(fd, events): (_, u32)| PollFd::from_borrowed_fd(fd, PollFlags::from_bits_retain(events as i16));
+    let mut polled: Vec<PollFd<'a>> = fds.into_iter().map(entry).collect();
+    let ms = i64::from(timeout_ms);
+    let timeout = (ms >= 0).then_some(Timespec { tv_sec: ms / 1_000, tv_nsec: ms % 1_000 * 1_000_000 });
+    match rustix::event::poll(&mut polled, timeout.as_ref()) {
+        Ok(_) | Err(Errno::INTR) => {}
+        Err(error) => return Err(error.into()),
     }
     ready.clear();
-    ready.extend(polled.iter().map(|p| p.revents != 0));
+    ready.extend(polled.iter().map(|entry| !entry.revents().is_empty()));
     Ok(())
 }

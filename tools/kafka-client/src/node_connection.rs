@@ -91,7 +91,7 @@ fn dial(address: String, options: &ConnectOptions<'_>) -> JoinHandle<Result<(Con
         let mut connection =
             Connection::connect_with(&address, &client_id, timeout.min(CONNECT_TIMEOUT), &security)?;
         connection.set_timeout(timeout)?;
-        sockets::set_buffer(connection.stream().as_raw_fd(), buffer, size);
+        sockets::set_buffer(connection.stream(), buffer, size);
         let version = connection.version(key, version_max)?;
         connection.set_nonblocking()?;
         Ok((connection, version))

@@ -11,9 +11,8 @@ static STOPPED_AT_MS: AtomicI64 = AtomicI64::new(0);
 const DUPLICATE_MS: i64 = 2000;
 
 extern "C" fn on_signal(_: libc::c_int) {
-    let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: `clock_gettime` may be called from a handler, and `now` lives through the call.
-    unsafe { libc::clock_gettime(libc::CLOCK_MONOTONIC, &raw mut now) };
+    // `clock_gettime` may be called from a handler.
+    let now = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
     if is_insistent(&STOPPED_AT_MS, 1 + now.tv_sec * 1000 + now.tv_nsec / 1_000_000) {
         // SAFETY: `_exit` may be called from a handler.
         unsafe { libc::_exit(130) };

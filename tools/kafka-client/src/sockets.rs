@@ -1,6 +1,7 @@
 //! Socket calls that the standard library lacks: polling several sockets, and setting buffer sizes.
 
-use std::os::fd::RawFd;
+use rustix::net::sockopt;
+use std::os::fd::{AsFd, RawFd};
 use std::time::Duration;
 
 /// A socket to poll for reading, and also for writing if it has unsent bytes.
@@ -43,14 +44,10 @@ pub enum Buffer {
 
 /// Sets a buffer size. As in Kafka's configs, -1 keeps the OS default. The OS may cap the size without an
 /// error.
-pub fn set_buffer(socket: RawFd, buffer: Buffer, size: i32) {
-    if size < 0 {
-        return;
-    }
-    let option = if buffer == Buffer::Send { libc::SO_SNDBUF } else { libc::SO_RCVBUF };
-    let length = size_of::<libc::c_int>() as libc::socklen_t;
-    // SAFETY: the value is an `int` that lives through the call, and its length is passed.
-    unsafe {
-        libc::setsockopt(socket, libc::SOL_SOCKET, option, (&raw const size).cast(), length);
-    }
+pub fn set_buffer(socket: impl AsFd, buffer: Buffer, size: i32) {
+    let Ok(size) = usize::try_from(size) else { return };
+    let _ = match buffer {
+        Buffer::Send => sockopt::set_socket_send_buffer_size(socket, size),
+        Buffer::Receive => sockopt::set_socket_recv_buffer_size(socket, size),
+    };
 }

@@ -4,6 +4,7 @@
 //! BIOS a piece of memory, which survives a reset unless the firmware clears it.
 
 use crate::os::{self, names, read};
+use rustix::mount::MountFlags;
 use std::path::Path;
 
 const DIR: &str = "/sys/fs/pstore";
@@ -22,7 +23,8 @@ pub fn arm() {
         let sizes = ["record_size=65536", "console_size=0", "ftrace_size=0", "pmsg_size=0"];
         let _ = os::run("modprobe", &[&["ramoops", &place[0], &place[1]], &sizes[..]].concat());
     }
-    let _ = os::mount("pstore", DIR, "pstore", libc::MS_NOSUID | libc::MS_NOEXEC | libc::MS_NODEV, "");
+    let _ =
+        os::mount("pstore", DIR, "pstore", MountFlags::NOSUID | MountFlags::NOEXEC | MountFlags::NODEV, "");
     // The kernel panics when init aborts, and the record then has the cause.
     std::panic::set_hook(Box::new(|panic| {
         let message = panic.to_string().replace('\n', " ");

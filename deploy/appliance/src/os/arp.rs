@@ -2,10 +2,11 @@
 //! use one address. It needs no address of its own, and never blocks.
 
 use super::check;
+use rustix::net::{AddressFamily, SocketFlags, SocketType};
 use std::fs::File;
 use std::io::{self, Read};
 use std::net::Ipv4Addr;
-use std::os::fd::{AsRawFd, FromRawFd};
+use std::os::fd::AsRawFd;
 
 pub type Mac = [u8; 6];
 
@@ -26,14 +27,10 @@ pub struct Socket {
 impl Socket {
     /// `index` is the kernel's index of the interface.
     pub fn open(index: i32, address: Ipv4Addr) -> io::Result<Socket> {
-        let kind = libc::SOCK_DGRAM | libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
-        // SAFETY: the new descriptor has no other owner. Without a protocol it receives nothing until `bind`.
-        let file = unsafe {
-            match libc::socket(libc::AF_PACKET, kind, 0) {
-                ..0 => return Err(io::Error::last_os_error()),
-                descriptor => File::from_raw_fd(descriptor),
-            }
-        };
+        let flags = SocketFlags::NONBLOCK | SocketFlags::CLOEXEC;
+        // Without a protocol it receives nothing until `bind`.
+        let file =
+            File::from(rustix::net::socket_with(AddressFamily::PACKET, SocketType::DGRAM, flags, None)?);
         let mut steps = filter(index, address);
         let program = libc::sock_fprog { len: steps.len() as u16, filter: steps.as_mut_ptr() };
         let broadcast = libc::sockaddr_ll {

@@ -5,8 +5,9 @@
 use super::{Survey, broker, stalls};
 use crate::disk_fault::Fault;
 use crate::disks::{Disk, Known};
+use crate::os::{self, Context};
 use crate::xfs::{self, DATA};
-use crate::{devices, job, log, nvme, os};
+use crate::{devices, job, log, nvme};
 use fleet::server::lock;
 use std::path::Path;
 use std::sync::{LazyLock, Mutex};
@@ -130,7 +131,10 @@ fn measure(uuid: &str, device: &str) -> Result<Space, Fault> {
     let uuid = uuid.to_string();
     let read = move || match xfs::is_shut_down(&uuid) {
         true => Ok(None),
-        false => os::file_system_usage(&format!("{DATA}/{uuid}")).map(Some),
+        false => {
+            let dir = format!("{DATA}/{uuid}");
+            rustix::fs::statvfs(&dir).map(Some).context(&dir)
+        }
     };
     let usage =
         job::run(&name, PROBE_TIMEOUT, read).map_err(Fault::Transient)?.ok_or_else(Fault::shut_down)?;
@@ -140,7 +144,7 @@ fn measure(uuid: &str, device: &str) -> Result<Space, Fault> {
         available_bytes: usage.f_bavail * usage.f_frsize,
         files: usage.f_files,
         files_free: usage.f_ffree,
-        is_read_only: usage.f_flag & libc::ST_RDONLY != 0,
+        is_read_only: usage.f_flag.contains(rustix::fs::StatVfsMountFlags::RDONLY),
     })
 }
 

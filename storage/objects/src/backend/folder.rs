@@ -9,7 +9,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
-use std::os::fd::AsRawFd;
+use std::num::NonZeroU64;
 use std::os::unix::fs::FileExt;
 use std::path::{Path as FilePath, PathBuf};
 
@@ -24,9 +24,9 @@ use crate::failure::{Failure, Outcome, blocking};
 use crate::slices::slices;
 
 /// How far the kernel reads ahead of a sequential reader.
-const READ_AHEAD_BYTES: libc::off_t = 4 << 20;
+const READ_AHEAD_BYTES: u64 = 4 << 20;
 /// One hint reads at most the device's read-ahead or request size, which may be this small.
-const HINT_BYTES: libc::off_t = 128 << 10;
+const HINT_BYTES: u64 = 128 << 10;
 
 #[derive(Clone)]
 pub struct Folder {
@@ -192,12 +192,10 @@ impl Folder {
 /// Moves the kernel's read-ahead on after a read of `len` bytes at `position`. The kernel cannot recognise a
 /// sequential reader that opens the file for each read.
 fn read_ahead(file: &File, position: u64, len: u32) {
-    let position = position as libc::off_t;
-    let len = libc::off_t::from(len);
+    let len = u64::from(len);
     let start = if position == 0 { len } else { position + READ_AHEAD_BYTES };
     for from in (start..position + len + READ_AHEAD_BYTES).step_by(HINT_BYTES as usize) {
-        // SAFETY: plain call without pointers.
-        unsafe { libc::posix_fadvise(file.as_raw_fd(), from, HINT_BYTES, libc::POSIX_FADV_WILLNEED) };
+        let _ = rustix::fs::fadvise(file, from, NonZeroU64::new(HINT_BYTES), rustix::fs::Advice::WillNeed);
     }
 }
 
