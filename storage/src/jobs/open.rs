@@ -19,6 +19,7 @@ use protocol::{Map, Offset, ProducerId, Timestamp};
 
 use super::perform::{ignore_missing, write_snapshot_unless_full};
 use super::recover::{Crc, walk_headers};
+use super::replay::Replayed;
 use super::{check, gaps, hole_marks, recover, replay, truncate};
 use crate::config::LogConfig;
 use crate::epochs::Epochs;
@@ -250,6 +251,36 @@ pub(super) enum Effort {
     Full,
 }
 
+/// The offsets of a log whose segments are loaded: `log_start <= local_start <= end`.
+#[derive(Clone, Copy)]
+struct Bounds {
+    log_start: Offset,
+    /// Above `log_start` only in a tiered log.
+    local_start: Offset,
+    end: Offset,
+}
+
+/// Leader epochs, and whether `leader-epoch-checkpoint` is up to date.
+struct SettledEpochs {
+    epochs: Epochs,
+    is_written: bool,
+}
+
+/// A log that is being opened. [`open`] has the order of the steps.
+struct Opening<'a> {
+    disk: &'a dyn Disk,
+    dir: &'a Path,
+    options: &'a OpenRules,
+    effort: Effort,
+    files: Files,
+    report: OpenReport,
+    /// Whether the open has found an interrupted compaction or deletion.
+    was_interrupted: bool,
+    /// A clean directory is only read, because ten thousand of them must not cost a sync each.
+    needs_dir_sync: bool,
+}
+
+/// `None` if the log needs more than `effort`.
 fn open(
     disk: &dyn Disk,
     dir: &Path,
@@ -257,165 +288,236 @@ fn open(
     effort: Effort,
     on_progress: &mut dyn FnMut(usize),
 ) -> io::Result<Option<(Loaded, OpenReport)>> {
-    let listed = disk.list(dir)?;
-    check::writable(disk, dir, &listed)?;
-    let interrupted = finish_interrupted(disk, dir, &listed, options.clean)?;
-    let mut files = if interrupted { Files::list(disk, dir)? } else { Files::of(dir, listed) };
-    // A clean directory is only read, because ten thousand of them must not cost a sync each.
-    let mut changed = interrupted || !options.clean;
-    let mut report = OpenReport::default();
-    let mut epochs = read_epochs(disk, &files)?;
-    let start = checked_start(options, &files, epochs.as_ref(), &mut report);
-    while gaps::is_start_emptied(&files, options) {
-        disk.remove_file(&names::segment_path(dir, files.bases.remove(0), names::LOG))?;
-    }
-    let removed = gaps::removed_start(&files, options, epochs.as_ref(), start);
-    // A crash during retention looks the same, but a log that is only compacted has no retention.
-    let is_only_compacted = options.config.has_live_start && !options.config.delete;
-    // What a running broker has lost is a hole like any other.
-    let is_marked = removed.clone().is_some_and(|removed| gaps::is_marked(&files, removed));
-    match removed.filter(|_| options.clean || !interrupted || is_only_compacted || is_marked) {
-        Some(removed) if is_marked || gaps::keeps_start(options, removed.end) => {
-            // An empty segment, and the mark that makes the gap after it a hole.
-            for suffix in [names::LOST, names::LOG] {
-                disk.open(&names::segment_path(dir, removed.start, suffix), OpenMode::Create)?;
-                disk.sync_dir(dir)?;
-            }
-            files = Files::list(disk, dir)?;
-        }
-        removed => report.removed_start = removed.map(|it| (it.start, it.end)),
-    }
-    let mut orphans = orphans(&files);
-    // Segments below the log start offset were being deleted. A power loss may have brought them back,
-    // possibly torn.
-    let below = files.bases.partition_point(|&base| base <= start).saturating_sub(1);
-    for base in files.bases.drain(..below) {
-        remove_segment(disk, dir, base)?;
-        changed = true;
-    }
-    if files.bases.is_empty() {
+    let mut log = Opening::begin(disk, dir, options, effort)?;
+    let mut epochs = read_epochs(disk, &log.files)?;
+    let start = checked_start(options, &log.files, epochs.as_ref(), &mut log.report);
+    log.account_for_removed_start(start, epochs.as_ref())?;
+    let mut orphans = orphans(&log.files);
+    log.remove_segments_below(start)?;
+    if log.files.bases.is_empty() {
         remove_files(disk, dir, &std::mem::take(&mut orphans))?;
-        let start = start.max(Offset::ZERO);
-        disk.open(&names::segment_path(dir, start, names::LOG), OpenMode::Create)?;
-        disk.sync_dir(dir)?;
-        files = Files::list(disk, dir)?;
+        log.create_segment(start.max(Offset::ZERO))?;
     }
+
     let segments =
-        load_segments(disk, &mut files, options, effort, epochs.as_mut(), &mut report, on_progress)?;
+        load_segments(disk, &mut log.files, options, effort, epochs.as_mut(), &mut log.report, on_progress)?;
     let Some(mut segments) = segments else { return Ok(None) };
-    if let Some(torn) = segments.holes.iter().find(|it| it.end > start && gaps::is_torn(&files, options, it))
-    {
-        return truncate_torn_tail(disk, dir, options, &segments, torn.from, report).map(Some);
+    let torn =
+        segments.holes.iter().find(|hole| hole.end > start && gaps::is_torn(&log.files, options, hole));
+    if let Some(torn) = torn {
+        return truncate_torn_tail(disk, dir, options, &segments, torn.from, log.report).map(Some);
     }
-    hole_marks::retain(disk, &files, options, &segments.holes)?;
+    hole_marks::retain(disk, &log.files, options, &segments.holes)?;
     // Orphaned indexes are evidence of a hole, so they stay until it is marked.
     remove_files(disk, dir, &orphans)?;
-    changed |= !orphans.is_empty();
-    let mut end = segments.loaded.last().map_or(Offset::ZERO, |segment| segment.end);
+    log.needs_dir_sync |= !orphans.is_empty();
 
-    let first = segments.loaded.first().map_or(Offset::ZERO, |segment| segment.segment.base);
-    let log_start = start.max(first);
-    if log_start > end {
-        // The log's tail was lost, and all remaining records are below the log start offset, so they are
-        // deleted.
-        for base in std::mem::take(&mut files.bases) {
-            remove_segment(disk, dir, base)?;
-        }
-        for &at in &files.snapshots {
-            ignore_missing(disk.remove_file(&names::segment_path(dir, at, names::SNAPSHOT)))?;
-        }
-        disk.open(&names::segment_path(dir, log_start, names::LOG), OpenMode::Create)?;
-        disk.sync_dir(dir)?;
-        files = Files::list(disk, dir)?;
-        let fresh = Loaded::empty(dir.to_owned(), log_start, &options.config, options.now).segments;
-        segments = Segments::default();
-        segments.loaded.extend(fresh.into_iter().map(|it| Opened::unchecked(it.base, it)));
-        end = log_start;
-        report.restarted = true;
-    }
-    let local_start = log_start.min(end);
-    // A tiered log starts before its first local segment, and its epochs do too (KAFKA-15351).
-    let log_start = match options.config.tiering {
-        Some(_) => start.max(Offset::ZERO).min(local_start),
-        None => local_start,
-    };
-
-    let (mut epochs, mut epochs_written) = match epochs {
-        Some(mut epochs) => {
-            if !options.clean && !files.is_metadata_log() {
-                restore_first_epochs(disk, &segments, dir, local_start, &mut epochs)?;
-            }
-            (epochs, true)
-        }
-        None if effort == Effort::Quick && end > local_start => return Ok(None),
-        None => {
-            report.epochs_rebuilt = end > local_start;
-            (walk_epochs(disk, &segments, dir, end)?, false)
-        }
-    };
-    // Every open drops an empty epoch at the log end, as Kafka does. Removing it from the file too would cost
-    // two syncs for each empty log.
-    let is_beyond = epochs.latest().is_some_and(|latest| latest.start > end);
-    epochs_written &= epochs.changes() == 0 && !is_beyond;
-    epochs.truncate_from_end(end);
-    let changes = epochs.changes();
-    epochs.truncate_from_start(log_start);
-    epochs_written &= epochs.changes() == changes;
-
-    let suspects = match options.clean {
-        true => distrust_missing_txnindexes(disk, &mut files, &mut segments, end, options.config.has_gaps)?,
-        false => Vec::new(),
-    };
-    let range = local_start..end;
-    let replayed = replay::bring_producers_to_end(disk, &mut files, &mut segments, options, effort, range)?;
-    let Some(replayed) = replayed else { return Ok(None) };
-    report.producers_from = replayed.from;
-    // A marker whose transaction is not in this log has no index entry in Kafka either.
-    let with_aborts = segments.loaded.iter().filter(|opened| !opened.segment.aborted.is_empty());
-    report.distrusted.extend(with_aborts.map(|it| it.segment.base).filter(|base| suspects.contains(base)));
+    let bounds = log.settle_bounds(start, &mut segments)?;
+    let Some(epochs) = log.settle_epochs(epochs, &segments, bounds)? else { return Ok(None) };
+    let Some(mut replayed) = log.replay_producers(&mut segments, bounds)? else { return Ok(None) };
     // This must follow the scans above, which start at a segment's first byte and also skip holes below the
     // log start offset.
-    segments.holes.retain(|hole| hole.end > log_start);
-    for opened in segments.loaded.iter_mut().filter(|opened| opened.rebuilt) {
-        recover::write_txnindex(disk, dir, &mut opened.segment)?;
+    segments.holes.retain(|hole| hole.end > bounds.log_start);
+    log.persist(&mut segments, &mut replayed, bounds.end)?;
+    Ok(Some(log.finish(segments, epochs, replayed, bounds)))
+}
+
+impl<'a> Opening<'a> {
+    /// Lists the directory, and completes or rolls back what was interrupted there.
+    fn begin(disk: &'a dyn Disk, dir: &'a Path, options: &'a OpenRules, effort: Effort) -> io::Result<Self> {
+        let listed = disk.list(dir)?;
+        check::writable(disk, dir, &listed)?;
+        let was_interrupted = finish_interrupted(disk, dir, &listed, options.clean)?;
+        Ok(Self {
+            disk,
+            dir,
+            options,
+            effort,
+            files: if was_interrupted { Files::list(disk, dir)? } else { Files::of(dir, listed) },
+            report: OpenReport::default(),
+            was_interrupted,
+            needs_dir_sync: was_interrupted || !options.clean,
+        })
     }
-    let mut snapshot_at = replayed.snapshot_at;
-    // The snapshot also shows the next open that the segment before an offset gap is synced.
-    let has_newer_gap = (segments.loaded.windows(2))
-        .any(|pair| pair[0].end < pair[1].segment.base && pair[1].segment.base > snapshot_at);
-    // A repair compares its replay with a snapshot, and cannot roll an empty segment to get one.
-    let may_need_repair = !segments.holes.is_empty() && files.bases.last() == Some(&end);
-    if (!options.clean || has_newer_gap || may_need_repair) && end > snapshot_at {
-        let bytes = crate::snapshot::encode(&replayed.producers);
-        let path = names::segment_path(dir, end, names::SNAPSHOT);
-        if write_snapshot_unless_full(disk, &Piece { path, at: 0, bytes })? {
-            snapshot_at = end;
+
+    /// Makes a hole of the oldest segments if they are gone, or reports that the log now starts after them.
+    fn account_for_removed_start(&mut self, start: Offset, epochs: Option<&Epochs>) -> io::Result<()> {
+        let Self { disk, dir, options, .. } = *self;
+        while gaps::is_start_emptied(&self.files, options) {
+            disk.remove_file(&names::segment_path(dir, self.files.bases.remove(0), names::LOG))?;
         }
+        let removed = gaps::removed_start(&self.files, options, epochs, start);
+        // A crash during retention looks the same, but a log that is only compacted has no retention.
+        let is_only_compacted = options.config.has_live_start && !options.config.delete;
+        // What a running broker has lost is a hole like any other.
+        let is_marked = removed.clone().is_some_and(|removed| gaps::is_marked(&self.files, removed));
+        match removed.filter(|_| options.clean || !self.was_interrupted || is_only_compacted || is_marked) {
+            Some(removed) if is_marked || gaps::keeps_start(options, removed.end) => {
+                // The mark makes the gap after the empty segment a hole.
+                disk.open(&names::segment_path(dir, removed.start, names::LOST), OpenMode::Create)?;
+                disk.sync_dir(dir)?;
+                self.create_segment(removed.start)?;
+            }
+            removed => self.report.removed_start = removed.map(|it| (it.start, it.end)),
+        }
+        Ok(())
     }
-    if changed || replayed.removed || !report.recovered.is_empty() || report.restarted {
-        disk.sync_dir(dir)?;
+
+    /// Segments below the log start offset were being deleted. A power loss may have brought them back,
+    /// possibly torn.
+    fn remove_segments_below(&mut self, start: Offset) -> io::Result<()> {
+        let below = self.files.bases.partition_point(|&base| base <= start).saturating_sub(1);
+        self.needs_dir_sync |= below > 0;
+        self.files.bases.drain(..below).try_for_each(|base| remove_segment(self.disk, self.dir, base))
     }
-    report.lost_below_recovery_point = end < options.recovery_point && !report.restarted;
-    let has_indexes =
-        |base| [names::INDEX, names::TIMEINDEX].iter().all(|suffix| files.entry(base, suffix).is_some());
-    let active_complete =
-        segments.loaded.last().is_some_and(|active| active.rebuilt || has_indexes(active.segment.base));
-    let loaded = Loaded {
-        dir: dir.to_owned(),
-        segments: segments.loaded.into_iter().map(|opened| opened.segment).collect(),
-        producers: replayed.producers,
-        snapshot_at,
-        epochs,
-        epochs_written,
-        log_start,
-        end,
-        recovery_point: end,
-        holes: segments.holes,
-        unsure_from: replayed.unsure_from,
-        active_complete,
-        names_new: false,
-    };
-    Ok(Some((loaded, report)))
+
+    /// Creates an empty segment durably, and lists the directory again.
+    fn create_segment(&mut self, base: Offset) -> io::Result<()> {
+        self.disk.open(&names::segment_path(self.dir, base, names::LOG), OpenMode::Create)?;
+        self.disk.sync_dir(self.dir)?;
+        self.files = Files::list(self.disk, self.dir)?;
+        Ok(())
+    }
+
+    /// Restarts the log if it ends below `start`, the checkpointed log start offset.
+    fn settle_bounds(&mut self, start: Offset, segments: &mut Segments) -> io::Result<Bounds> {
+        let first = segments.loaded.first().map_or(Offset::ZERO, |opened| opened.segment.base);
+        let local_start = start.max(first);
+        let mut end = segments.loaded.last().map_or(Offset::ZERO, |opened| opened.end);
+        if local_start > end {
+            *segments = self.restart_at(local_start)?;
+            end = local_start;
+        }
+        // A tiered log starts before its first local segment, and its epochs do too (KAFKA-15351).
+        let log_start = match self.options.config.tiering {
+            Some(_) => start.max(Offset::ZERO).min(local_start),
+            None => local_start,
+        };
+        Ok(Bounds { log_start, local_start, end })
+    }
+
+    /// Deletes all records. The log's tail was lost, and those that remain are below the log start offset.
+    fn restart_at(&mut self, start: Offset) -> io::Result<Segments> {
+        let Self { disk, dir, options, .. } = *self;
+        for &base in &self.files.bases {
+            remove_segment(disk, dir, base)?;
+        }
+        for &at in &self.files.snapshots {
+            ignore_missing(disk.remove_file(&names::segment_path(dir, at, names::SNAPSHOT)))?;
+        }
+        self.create_segment(start)?;
+        self.report.restarted = true;
+        let fresh = Loaded::empty(dir.to_owned(), start, &options.config, options.now).segments;
+        let loaded = fresh.into_iter().map(|segment| Opened::unchecked(segment.base, segment)).collect();
+        Ok(Segments { loaded, holes: Vec::new() })
+    }
+
+    /// Fits the stored epochs to the log, or rebuilds them. `None` if that is more than the effort allows.
+    fn settle_epochs(
+        &mut self,
+        stored: Option<Epochs>,
+        segments: &Segments,
+        Bounds { log_start, local_start, end }: Bounds,
+    ) -> io::Result<Option<SettledEpochs>> {
+        let mut is_written = stored.is_some();
+        let mut epochs = match stored {
+            Some(mut epochs) => {
+                if !self.options.clean && !self.files.is_metadata_log() {
+                    restore_first_epochs(self.disk, segments, self.dir, local_start, &mut epochs)?;
+                }
+                epochs
+            }
+            None if self.effort == Effort::Quick && end > local_start => return Ok(None),
+            None => {
+                self.report.epochs_rebuilt = end > local_start;
+                walk_epochs(self.disk, segments, self.dir, end)?
+            }
+        };
+        // Every open drops an empty epoch at the log end, as Kafka does. Removing it from the file too would
+        // cost two syncs for each empty log.
+        let is_beyond = epochs.latest().is_some_and(|latest| latest.start > end);
+        is_written &= epochs.changes() == 0 && !is_beyond;
+        epochs.truncate_from_end(end);
+        let changes = epochs.changes();
+        epochs.truncate_from_start(log_start);
+        is_written &= epochs.changes() == changes;
+        Ok(Some(SettledEpochs { epochs, is_written }))
+    }
+
+    /// Also restores the aborted transactions. `None` if that is more than the effort allows.
+    fn replay_producers(&mut self, segments: &mut Segments, bounds: Bounds) -> io::Result<Option<Replayed>> {
+        let Self { disk, options, effort, .. } = *self;
+        let files = &mut self.files;
+        let suspects = match options.clean {
+            true => distrust_missing_txnindexes(disk, files, segments, bounds.end, options.config.has_gaps)?,
+            false => Vec::new(),
+        };
+        let range = bounds.local_start..bounds.end;
+        let replayed = replay::bring_producers_to_end(disk, files, segments, options, effort, range)?;
+        let Some(replayed) = replayed else { return Ok(None) };
+        self.report.producers_from = replayed.from;
+        self.needs_dir_sync |= replayed.removed;
+        // A marker whose transaction is not in this log has no index entry in Kafka either.
+        let with_aborts = segments.loaded.iter().filter(|opened| !opened.segment.aborted.is_empty());
+        let confirmed = with_aborts.map(|opened| opened.segment.base).filter(|base| suspects.contains(base));
+        self.report.distrusted.extend(confirmed);
+        Ok(Some(replayed))
+    }
+
+    /// Writes the rebuilt transaction indexes and a producer snapshot, and syncs the directory, where needed.
+    fn persist(&self, segments: &mut Segments, replayed: &mut Replayed, end: Offset) -> io::Result<()> {
+        for opened in segments.loaded.iter_mut().filter(|opened| opened.rebuilt) {
+            recover::write_txnindex(self.disk, self.dir, &mut opened.segment)?;
+        }
+        // The snapshot also shows the next open that the segment before an offset gap is synced.
+        let has_newer_gap = segments.loaded.array_windows().any(|[before, after]| {
+            before.end < after.segment.base && after.segment.base > replayed.snapshot_at
+        });
+        // A repair compares its replay with a snapshot, and cannot roll an empty segment to get one.
+        let may_need_repair = !segments.holes.is_empty() && self.files.bases.last() == Some(&end);
+        if (!self.options.clean || has_newer_gap || may_need_repair) && end > replayed.snapshot_at {
+            let bytes = crate::snapshot::encode(&replayed.producers);
+            let path = names::segment_path(self.dir, end, names::SNAPSHOT);
+            if write_snapshot_unless_full(self.disk, &Piece { path, at: 0, bytes })? {
+                replayed.snapshot_at = end;
+            }
+        }
+        if self.needs_dir_sync || !self.report.recovered.is_empty() || self.report.restarted {
+            self.disk.sync_dir(self.dir)?;
+        }
+        Ok(())
+    }
+
+    fn finish(
+        self,
+        segments: Segments,
+        epochs: SettledEpochs,
+        replayed: Replayed,
+        Bounds { log_start, end, .. }: Bounds,
+    ) -> (Loaded, OpenReport) {
+        let Self { dir, options, files, mut report, .. } = self;
+        report.lost_below_recovery_point = end < options.recovery_point && !report.restarted;
+        let has_indexes =
+            |base| [names::INDEX, names::TIMEINDEX].iter().all(|suffix| files.entry(base, suffix).is_some());
+        let active_complete =
+            segments.loaded.last().is_some_and(|active| active.rebuilt || has_indexes(active.segment.base));
+        let loaded = Loaded {
+            dir: dir.to_owned(),
+            segments: segments.loaded.into_iter().map(|opened| opened.segment).collect(),
+            producers: replayed.producers,
+            snapshot_at: replayed.snapshot_at,
+            epochs: epochs.epochs,
+            epochs_written: epochs.is_written,
+            log_start,
+            end,
+            recovery_point: end,
+            holes: segments.holes,
+            unsure_from: replayed.unsure_from,
+            active_complete,
+            names_new: false,
+        };
+        (loaded, report)
+    }
 }
 
 /// Truncates a log that is being opened at `to`, and opens the rest. `first` is the report so far.
