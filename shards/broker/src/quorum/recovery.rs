@@ -4,6 +4,7 @@
 //! to an empty log. Any other snapshot is the state from which the log is replayed.
 
 use std::collections::VecDeque;
+use std::path::Path;
 use std::sync::Arc;
 
 use metadata::controller::{self, Controller};
@@ -23,9 +24,18 @@ use super::{Quorum, Running, UnappliedBatch, job, store};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::io::io_result;
 use crate::messages::log::Level;
-use crate::messages::quorum::QuorumJobResult;
+use crate::messages::quorum::{QuorumJobResult, StoredLog, StoredMetadata};
 use crate::node::Identity;
 use crate::node::authentication::Uncommitted;
+
+/// What the newest snapshot gives the node to start from.
+struct Base {
+    replay: Replay,
+    /// The records of a bootstrap snapshot.
+    bootstrap: Vec<Record>,
+    /// `None` without a snapshot.
+    file: Option<SnapshotFile>,
+}
 
 impl Quorum {
     pub(super) fn find(&mut self, now: Now, effects: &mut Effects) {
@@ -77,12 +87,7 @@ impl Quorum {
     }
 
     /// Starts Raft and the controller from the loaded directory.
-    pub(super) fn begin(
-        &mut self,
-        now: Now,
-        found: crate::messages::quorum::StoredMetadata,
-        effects: &mut Effects,
-    ) {
+    pub(super) fn begin(&mut self, now: Now, found: StoredMetadata, effects: &mut Effects) {
         match self.recover(now, found, effects) {
             Ok(running) => {
                 self.running = Some(running);
@@ -98,133 +103,37 @@ impl Quorum {
     pub(super) fn recover(
         &mut self,
         now: Now,
-        found: crate::messages::quorum::StoredMetadata,
+        found: StoredMetadata,
         effects: &mut Effects,
     ) -> Result<Box<Running>, String> {
         let applied = found.newest.as_ref().map_or(Offset::ZERO, |(id, _)| id.end);
-        for hole in found.loaded.holes.iter().filter(|hole| hole.end <= applied) {
-            let what = vec![("from", hole.from.to_string()), ("to", hole.end.to_string())];
-            effects.log(
-                Level::Error,
-                "metadata log is corrupt in a range that a snapshot covers; using the snapshot",
-                what,
-            );
-        }
-        if let Some(end) = found.lost_from {
-            let what = vec![("end", end.to_string()), ("snapshot", applied.to_string())];
-            effects.log(
-                Level::Error,
-                "metadata log ends before its newest snapshot; continuing from the snapshot",
-                what,
-            );
-        }
-        if let Some(id) = found.damaged {
-            let what = vec![("file", raft::snapshot::file_name(id))];
-            effects.log(Level::Error, "metadata snapshot is corrupt; replaying the log instead", what);
-        }
-        if let Some(hole) = found.loaded.holes.iter().find(|hole| hole.end > applied) {
-            return Err(format!(
-                "the metadata log is corrupt: offsets {} to {}, byte {} of {}, cannot be read, and valid batches follow. \
-                 Restore the file, or truncate it there and lose the later records",
-                hole.from.0,
-                hole.end.0 - 1,
-                hole.position,
-                storage::names::segment_path(&self.path, hole.segment, storage::names::LOG).display(),
-            ));
-        }
-        if let Some((from, bytes)) = found.report.cut {
-            let what = vec![("offset", from.0.to_string()), ("bytes", bytes.to_string())];
-            effects.log(Level::Error, "truncated the corrupt tail of the metadata log", what);
-        }
+        check_damage(&self.path, &found, applied, effects)?;
+
         let config = self.identity.raft.clone();
-        let batch_bytes = self.identity.metadata_log.clone();
         let mut recovery = Recovery::new(&config);
         let unread_state = found.quorum_state.as_ref().and_then(|text| recovery.quorum_state(text).err());
         for file in &found.older {
             recovery.older_snapshot(file.id, file.size);
         }
-        let mut replay = Replay::new(Image::empty());
-        let mut bootstrap = Vec::new();
-        let mut last_timestamp = Timestamp::NONE;
+        let Base { replay, bootstrap, file } = match &found.newest {
+            Some((id, bytes)) => read_newest_snapshot(&mut recovery, *id, bytes)?,
+            None => Base { replay: Replay::new(Image::empty()), bootstrap: Vec::new(), file: None },
+        };
+        let last_timestamp = file.as_ref().map_or(Timestamp::NONE, |file| file.last_log_timestamp);
         let mut snapshots = found.older;
-        if let Some((id, bytes)) = &found.newest {
-            recovery
-                .newest_snapshot(*id, bytes.len() as u64, bytes)
-                .map_err(|error| format!("the newest metadata snapshot cannot be read: {error}"))?;
-            let contents = raft::snapshot::read(bytes)
-                .map_err(|error| format!("the newest metadata snapshot cannot be read: {error}"))?;
-            if !contents.is_complete && *id != SnapshotId::BOOTSTRAP {
-                return Err(format!(
-                    "the newest metadata snapshot, {}, is incomplete, and the log does not have the missing records",
-                    raft::snapshot::file_name(*id)
-                ));
-            }
-            last_timestamp = contents.last_log_timestamp;
-            let size = bytes.len() as u64;
-            snapshots.push(SnapshotFile { id: *id, size, last_log_timestamp: last_timestamp });
-            if *id == SnapshotId::BOOTSTRAP {
-                bootstrap = decode_all(contents.records.iter().copied())?;
-            } else {
-                replay.load(image_of(*id, &contents)?);
-            }
-            replay.set_kraft_version(contents.kraft_version);
-        }
-        recovery
-            .log_start(found.log.from)
-            .map_err(|error| format!("the metadata log does not match its snapshots: {error}"))?;
-        (found.log.covered.iter().try_for_each(|position| recovery.covered_batches(*position)))
-            .and_then(|()| recovery.batches(&found.log.rest))
-            .map_err(|error| format!("the metadata log cannot be read: {error}"))?;
+        snapshots.extend(file);
+        let unapplied = read_log(&mut recovery, &found.log, applied)?;
         let is_used = recovery.log_end() > Offset::ZERO;
-        let mut unapplied = VecDeque::new();
-        let mut at = 0;
-        for batch in Batches::new(&found.log.rest) {
-            let batch = batch.map_err(|error| format!("the metadata log cannot be read: {error}"))?;
-            let bytes = found.log.rest.slice(at..at + batch.total_len());
-            at += batch.total_len();
-            if batch.next_offset() > applied {
-                unapplied.push_back(UnappliedBatch { end: batch.next_offset(), bytes, proposed_at: None });
-            }
-        }
+
         let log_rng = Rng::new(self.rng.next_u64());
-        let log = Log::new(found.loaded, batch_bytes, now, log_rng);
+        let log = Log::new(found.loaded, self.identity.metadata_log.clone(), now, log_rng);
         let raft_rng = Rng::new(self.rng.next_u64());
-        let me = config.key();
         let raft = Raft::start(config, raft_rng, recovery, now, &mut self.raft_effects);
-        if !self.identity.raft.has_other_bootstrap_servers() {
-            check_voters(raft.voters(), me, is_used)?;
-        }
-        if self.identity.raft.controller
-            && raft.kraft_version() == 0
-            && raft.log_position().end > Offset::ZERO
-        {
-            let before = raft::quorum_state::static_voters(found.quorum_state.as_deref().unwrap_or_default());
-            check_new_voters(&before, raft.voters())?;
-            // This is only a warning: the quorum may have upgraded `kraft.version` after this log's end.
-            if raft.voters().list().is_empty() {
-                effects.log(
-                    Level::Warn,
-                    "this controller does not vote: its metadata log names no voters, and controller.quorum.voters is not set. If no \
-                     leader is elected, set that again on all nodes, and take it out only when kraft.version is 1",
-                    Vec::new(),
-                );
-            }
-        }
+        self.check_membership(&raft, is_used, found.quorum_state.as_deref().unwrap_or_default(), effects)?;
         if let Some(error) = unread_state {
-            // A sole voter cannot vote for another node, and a broker does not vote, so both may continue.
-            if self.identity.raft.controller && !raft.voters().is_only(me) {
-                return Err(format!(
-                    "{} cannot be read ({error}), and without it this controller could vote twice in one election. Remove \
-                     the file while the other controllers have a leader, and start again",
-                    self.path.join(store::QUORUM_STATE).display()
-                ));
-            }
-            effects.log(
-                Level::Warn,
-                "quorum-state is corrupt; recreating it",
-                vec![("dir", self.path.display().to_string()), ("error", error.to_string())],
-            );
+            self.on_unread_quorum_state(&raft, &error.to_string(), effects)?;
         }
+
         let controller_rng = Rng::new(self.rng.next_u64());
         if self.identity.raft.controller && self.node.authentication.has_scram() {
             self.node.authentication.uncommitted =
@@ -265,6 +174,147 @@ impl Quorum {
             leader_wait_end: Some(now.mono.after_ms(LEADER_WAIT_MS)),
         }))
     }
+
+    /// Fails a node whose voters would leave it waiting forever, or could erase its log.
+    fn check_membership(
+        &self,
+        raft: &Raft,
+        is_used: bool,
+        quorum_state: &[u8],
+        effects: &mut Effects,
+    ) -> Result<(), String> {
+        if !self.identity.raft.has_other_bootstrap_servers() {
+            check_voters(raft.voters(), self.identity.raft.key(), is_used)?;
+        }
+        if self.identity.raft.controller
+            && raft.kraft_version() == 0
+            && raft.log_position().end > Offset::ZERO
+        {
+            let before = raft::quorum_state::static_voters(quorum_state);
+            check_new_voters(&before, raft.voters())?;
+            // This is only a warning: the quorum may have upgraded `kraft.version` after this log's end.
+            if raft.voters().list().is_empty() {
+                effects.log(
+                    Level::Warn,
+                    "this controller does not vote: its metadata log names no voters, and controller.quorum.voters is not set. If no \
+                     leader is elected, set that again on all nodes, and take it out only when kraft.version is 1",
+                    Vec::new(),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    fn on_unread_quorum_state(&self, raft: &Raft, error: &str, effects: &mut Effects) -> Result<(), String> {
+        // A sole voter cannot vote for another node, and a broker does not vote, so both may continue.
+        if self.identity.raft.controller && !raft.voters().is_only(self.identity.raft.key()) {
+            return Err(format!(
+                "{} cannot be read ({error}), and without it this controller could vote twice in one election. Remove \
+                 the file while the other controllers have a leader, and start again",
+                self.path.join(store::QUORUM_STATE).display()
+            ));
+        }
+        effects.log(
+            Level::Warn,
+            "quorum-state is corrupt; recreating it",
+            vec![("dir", self.path.display().to_string()), ("error", error.to_string())],
+        );
+        Ok(())
+    }
+}
+
+/// Logs the corruption that the node can start with, and fails for any other. The newest snapshot ends at
+/// `applied`.
+fn check_damage(
+    path: &Path,
+    found: &StoredMetadata,
+    applied: Offset,
+    effects: &mut Effects,
+) -> Result<(), String> {
+    for hole in found.loaded.holes.iter().filter(|hole| hole.end <= applied) {
+        let what = vec![("from", hole.from.to_string()), ("to", hole.end.to_string())];
+        effects.log(
+            Level::Error,
+            "metadata log is corrupt in a range that a snapshot covers; using the snapshot",
+            what,
+        );
+    }
+    if let Some(end) = found.lost_from {
+        let what = vec![("end", end.to_string()), ("snapshot", applied.to_string())];
+        effects.log(
+            Level::Error,
+            "metadata log ends before its newest snapshot; continuing from the snapshot",
+            what,
+        );
+    }
+    if let Some(id) = found.damaged {
+        let what = vec![("file", raft::snapshot::file_name(id))];
+        effects.log(Level::Error, "metadata snapshot is corrupt; replaying the log instead", what);
+    }
+    if let Some(hole) = found.loaded.holes.iter().find(|hole| hole.end > applied) {
+        return Err(format!(
+            "the metadata log is corrupt: offsets {} to {}, byte {} of {}, cannot be read, and valid batches follow. \
+             Restore the file, or truncate it there and lose the later records",
+            hole.from.0,
+            hole.end.0 - 1,
+            hole.position,
+            storage::names::segment_path(path, hole.segment, storage::names::LOG).display(),
+        ));
+    }
+    if let Some((from, bytes)) = found.report.cut {
+        let what = vec![("offset", from.0.to_string()), ("bytes", bytes.to_string())];
+        effects.log(Level::Error, "truncated the corrupt tail of the metadata log", what);
+    }
+    Ok(())
+}
+
+fn read_newest_snapshot(recovery: &mut Recovery, id: SnapshotId, bytes: &[u8]) -> Result<Base, String> {
+    let size = bytes.len() as u64;
+    recovery
+        .newest_snapshot(id, size, bytes)
+        .map_err(|error| format!("the newest metadata snapshot cannot be read: {error}"))?;
+    let contents = raft::snapshot::read(bytes)
+        .map_err(|error| format!("the newest metadata snapshot cannot be read: {error}"))?;
+    let mut replay = Replay::new(Image::empty());
+    let mut bootstrap = Vec::new();
+    if id == SnapshotId::BOOTSTRAP {
+        bootstrap = decode_all(contents.records.iter().copied())?;
+    } else if contents.is_complete {
+        replay.load(image_of(id, &contents)?);
+    } else {
+        return Err(format!(
+            "the newest metadata snapshot, {}, is incomplete, and the log does not have the missing records",
+            raft::snapshot::file_name(id)
+        ));
+    }
+    replay.set_kraft_version(contents.kraft_version);
+    let file = SnapshotFile { id, size, last_log_timestamp: contents.last_log_timestamp };
+    Ok(Base { replay, bootstrap, file: Some(file) })
+}
+
+/// Returns the batches after `applied`.
+fn read_log(
+    recovery: &mut Recovery,
+    log: &StoredLog,
+    applied: Offset,
+) -> Result<VecDeque<UnappliedBatch>, String> {
+    recovery
+        .log_start(log.from)
+        .map_err(|error| format!("the metadata log does not match its snapshots: {error}"))?;
+    (log.covered.iter().try_for_each(|position| recovery.covered_batches(*position)))
+        .and_then(|()| recovery.batches(&log.rest))
+        .map_err(|error| format!("the metadata log cannot be read: {error}"))?;
+    let mut unapplied = VecDeque::new();
+    let mut at = 0;
+    for batch in Batches::new(&log.rest) {
+        let batch = batch.map_err(|error| format!("the metadata log cannot be read: {error}"))?;
+        let bytes = log.rest.slice(at..at + batch.total_len());
+        at += batch.total_len();
+        if batch.next_offset() > applied {
+            unapplied.push_back(UnappliedBatch { end: batch.next_offset(), bytes, proposed_at: None });
+        }
+    }
+    Ok(unapplied)
 }
 
 /// Fails a node that can neither lead nor find another controller, since it would wait forever.
