@@ -169,9 +169,9 @@ impl Wait {
             (Self::Fetch(fetch), Wake::IdlePartitionWoken(..) | Wake::Expedite) if fetch.awaits_disk() => {
                 None
             }
-            (Self::Fetch(fetch), Wake::IdlePartitionWoken(..)) if fetch.watch_below == 0 => None,
+            (Self::Fetch(fetch), Wake::IdlePartitionWoken(..)) if fetch.wakes.watch_below == 0 => None,
             (Self::Fetch(fetch), Wake::PassEnded) => {
-                fetch.is_woken = false;
+                fetch.wakes.is_woken = false;
                 (!fetch.awaits_disk()).then_some(Wake::PassEnded)
             }
             (Self::Fetch(fetch), Wake::Due) => {
@@ -308,8 +308,8 @@ impl Waiting {
             fetch.answered_at = if fetch.missing == 0 { now } else { Mono::NEVER };
         }
         let due = match &mut wait {
-            Wait::Fetch(fetch) if !fetch.timed && fetch.deadline > now => {
-                fetch.timed = true;
+            Wait::Fetch(fetch) if !fetch.wakes.has_timer && fetch.deadline > now => {
+                fetch.wakes.has_timer = true;
                 Some(fetch.deadline)
             }
             Wait::Window(.., at) => Some(*at).filter(|at| *at != Mono::NEVER),
@@ -396,10 +396,11 @@ impl Waiting {
             return true;
         }
         fetch.measure();
-        self.absent_size += fetch.absent_size;
-        self.fetches_size += fetch.size;
+        self.absent_size += fetch.memory.absent_size;
+        self.fetches_size += fetch.memory.size;
         let size_max = self.fetches_size_max / if fetch.is_from_follower() { 1 } else { 2 };
-        self.fetches_size <= size_max && (fetch.absent_size == 0 || self.absent_size <= ABSENT_SIZE_MAX)
+        self.fetches_size <= size_max
+            && (fetch.memory.absent_size == 0 || self.absent_size <= ABSENT_SIZE_MAX)
     }
 
     /// Releases a fetch's memory and its timer, which may be far in the future. Returns whether the fetch is
@@ -411,10 +412,10 @@ impl Waiting {
         request: RequestRef,
         fetch: Box<FetchWait>,
     ) -> bool {
-        self.cold.release(fetch.held);
-        self.absent_size -= fetch.absent_size;
-        self.fetches_size -= fetch.size;
-        if fetch.timed {
+        self.cold.release(fetch.memory.cold_size);
+        self.absent_size -= fetch.memory.absent_size;
+        self.fetches_size -= fetch.memory.size;
+        if fetch.wakes.has_timer {
             timers.remove(fetch.deadline, &Timer::Request(request));
         }
         let is_small = fetch.is_small();

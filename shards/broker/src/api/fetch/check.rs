@@ -62,7 +62,7 @@ pub fn followers(node: &Node, sessions: &SessionCache, waiting: &Waiting, partit
 pub fn pending(core: CoreId, sessions: &SessionCache, request: RequestRef, fetch: &FetchWait) {
     let has_read =
         fetch.awaits_disk() || fetch.entries.iter().any(|entry| entry.corruption != CorruptionState::None);
-    if has_read || fetch.missing > 0 || fetch.watch_below == 0 {
+    if has_read || fetch.missing > 0 || fetch.wakes.watch_below == 0 {
         return;
     }
     for entry in &fetch.entries {
@@ -72,7 +72,7 @@ pub fn pending(core: CoreId, sessions: &SessionCache, request: RequestRef, fetch
         }
     }
     // A follower learns of a deleted partition in its next sweep.
-    if let Some(session) = sessions.held().get(&fetch.session)
+    if let Some(session) = sessions.held().get(&fetch.session.id)
         && session.pending == Some(request)
         && !fetch.is_from_follower()
     {

@@ -9,7 +9,7 @@ use protocol::{ErrorCode, LeaderEpoch, Map, Offset, PartitionIndex, Uuid};
 
 use super::idle_partitions;
 use super::session::Opening;
-use super::wait::{FetchEntry, FetchWait, Pipelining};
+use super::wait::{FetchEntry, FetchWait};
 use crate::api::Cx;
 use crate::messages::client::Client;
 use crate::messages::fetch_session::{FetchPosition, FetchSession, Slot, TopicRef, session_size};
@@ -27,20 +27,20 @@ pub fn collect(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Openin
         by_id: cx.head.version >= 13,
         is_replica: fetch.is_from_follower() || cx.client.is_follower,
     };
-    let Some(session) = session_use.and_then(|_| cx.fetch_sessions.get(fetch.session)) else {
+    let Some(session) = session_use.and_then(|_| cx.fetch_sessions.get(fetch.session.id)) else {
         collect_from_request(&topics, request, &mut cx.scratch.fetched, fetch);
         return reject_absent(&topics, fetch);
     };
     collect_from_session(&topics, session, fetch);
     reject_absent(&topics, fetch);
-    for entry in fetch.entries.iter().filter(|_| fetch.session_watches) {
+    for entry in fetch.entries.iter().filter(|_| fetch.session.holds_watches) {
         session.members[entry.session_slot.index as usize].entry = entry.id;
     }
     if session_use == Some(SessionUse::Last) {
-        cx.fetch_sessions.remove(fetch.session);
-        fetch.session = 0;
-        fetch.incremental = false;
-        fetch.session_watches = false;
+        cx.fetch_sessions.remove(fetch.session.id);
+        fetch.session.id = 0;
+        fetch.session.is_incremental = false;
+        fetch.session.holds_watches = false;
     }
 }
 
@@ -91,8 +91,8 @@ fn update_session(
     let by_id = cx.head.version >= 13;
     let session = match opening {
         Opening::Incremental(id) => {
-            fetch.session = *id;
-            fetch.incremental = true;
+            fetch.session.id = *id;
+            fetch.session.is_incremental = true;
             cx.fetch_sessions.get(*id)
         }
         Opening::Full => {
@@ -100,17 +100,17 @@ fn update_session(
                 request.topics.iter().map(|topic| session_size(topic.topic.len(), topic.partitions.len()));
             let weight = if is_authorized_follower { usize::MAX } else { count() };
             cx.fetch_sessions.create(by_id, weight, sizes.sum(), cx.now.mono).map(|(id, session)| {
-                fetch.session = id;
+                fetch.session.id = id;
                 session.follower_state = is_authorized_follower.then(Box::default);
                 session
             })
         }
         Opening::Sessionless | Opening::Error(_) => None,
     }?;
-    cx.client.fetch_session = fetch.session;
+    cx.client.fetch_session = fetch.session.id;
     let size_before = session.size();
     // A pipelined fetch was applied when it arrived.
-    if fetch.pipelining != Pipelining::On {
+    if !fetch.pipelining.is_on() {
         session.rewind();
         for topic in request.topics {
             let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
@@ -120,7 +120,7 @@ fn update_session(
             );
         }
         // Removals follow additions, so a partition in both lists is removed. A full fetch removes nothing.
-        for topic in request.forgotten_topics_data.into_iter().filter(|_| fetch.incremental) {
+        for topic in request.forgotten_topics_data.into_iter().filter(|_| fetch.session.is_incremental) {
             let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
             session.forget(&reference, topic.partitions.iter());
         }
@@ -129,7 +129,7 @@ fn update_session(
         session.follower_state = None;
     }
     // Replacing invalid UTF-8 can make a name longer than it was in the request.
-    let is_over = (fetch.incremental && session.is_empty())
+    let is_over = (fetch.session.is_incremental && session.is_empty())
         || (session.size() > size_before && cx.fetch_sessions.is_overfull());
     // The errors of an invalid request depend on idle partitions too.
     let is_valid = request.max_bytes >= 0 && (0..=1).contains(&request.isolation_level);
@@ -172,7 +172,7 @@ fn collect_from_session(topics: &Topics<'_>, session: &mut FetchSession, fetch: 
             }
         };
         let key = key_in(known, member.partition);
-        let position = member.read_position(fetch.pipelining == Pipelining::On);
+        let position = member.read_position(fetch.pipelining.is_on());
         fetch.add_entry(index, member.partition, position, key, slot);
         let was_there = member.find(key.is_some());
         if was_there && key.is_none() && topics.by_id && topics.node.topic(member.topic.id).is_none() {
@@ -185,7 +185,7 @@ fn collect_from_session(topics: &Topics<'_>, session: &mut FetchSession, fetch: 
         true
     });
     session.idle_topics = idle_topics;
-    fetch.has_idle_partitions = fetch.entries.len() < session.len();
+    fetch.session.has_idle_partitions = fetch.entries.len() < session.len();
 }
 
 /// Whether the fetch already has this partition. If so, the first entry takes the later fetch position.

@@ -48,9 +48,9 @@ impl FollowerSession {
 
 /// Resumes a fetch at the end of a pass. That of a follower first reads its session's awake partitions.
 pub fn on_pass_ended(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
-    if fetch.session_watches
-        && fetch.watch_below > 0
-        && let Some(session) = cx.fetch_sessions.get(fetch.session)
+    if fetch.session.holds_watches
+        && fetch.wakes.watch_below > 0
+        && let Some(session) = cx.fetch_sessions.get(fetch.session.id)
         && session.pending == Some(cx.request)
     {
         let mut awake = std::mem::take(&mut cx.scratch.awake_entries);

@@ -13,7 +13,7 @@ use protocol::enums::{AclOperation, ResourceType};
 
 use super::entries::metrics_slot;
 use super::idle_cache::IdleCache;
-use super::wait::{FetchEntry, FetchWait, Pipelining};
+use super::wait::{FetchEntry, FetchWait};
 use super::{proceed, retry_partition};
 use crate::api::{Cx, Outcome};
 use crate::messages::fetch_session::{CachedPartition, FetchScope, Slot};
@@ -29,8 +29,8 @@ use crate::partitions::partition::reads::Fired;
 
 /// Starts a fetch in its session. Unless it skips the idle partitions, all are awake afterwards.
 pub(super) fn begin(cx: &mut Cx<'_>, fetch: &mut FetchWait, may_skip: bool) {
-    let is_held = cx.fetch_sessions.holds(fetch.session);
-    let Some(session) = cx.fetch_sessions.get(fetch.session) else { return };
+    let is_held = cx.fetch_sessions.holds(fetch.session.id);
+    let Some(session) = cx.fetch_sessions.get(fetch.session.id) else { return };
     if !is_held {
         return session.make_all_awake();
     }
@@ -51,10 +51,10 @@ pub(super) fn begin(cx: &mut Cx<'_>, fetch: &mut FetchWait, may_skip: bool) {
     // A stuck shard cannot mark its snapshots stale, so their readers would never learn of the new leader.
     skips &= cx.node.stuck_shards.is_empty();
     session.scope = scope;
-    fetch.session_watches = scope == Some(FetchScope::Follower);
+    fetch.session.holds_watches = scope == Some(FetchScope::Follower);
     if let Some(follower_state) = &mut session.follower_state {
-        skips &= cx.now.mono < follower_state.sweep_at || !fetch.has_arrival;
-        if !skips && fetch.has_arrival {
+        skips &= cx.now.mono < follower_state.sweep_at || !fetch.pipelining.has_arrival();
+        if !skips && fetch.pipelining.has_arrival() {
             let lag_ms_max = cx.node.identity.config.fixed.replica_lag_time_max_ms;
             follower_state.schedule_sweep(cx.now.mono, session.members.len(), lag_ms_max);
         }
@@ -79,7 +79,7 @@ pub(super) fn begin(cx: &mut Cx<'_>, fetch: &mut FetchWait, may_skip: bool) {
         session.make_all_awake();
     }
     if !session.released.is_empty() {
-        cx.fetch_sessions.remove_released(fetch.session);
+        cx.fetch_sessions.remove_released(fetch.session.id);
     }
     cx.fetch_sessions.orphaned.extend(orphaned);
 }
@@ -110,7 +110,7 @@ pub fn on_result(
     waiter: Requester,
     result: &FetchResult,
 ) {
-    let waiter = (fetch.watch_below > 0).then_some(waiter);
+    let waiter = (fetch.wakes.watch_below > 0).then_some(waiter);
     if result.idle.as_ref().is_some_and(|snapshot| !cache.insert(snapshot, waiter)) {
         partitions.table.fired.extend(waiter.map(Fired::Request));
     }
@@ -138,12 +138,13 @@ fn may_redirect_to(node: &Node, neighbour: BrokerId, key: PartitionKey) -> bool 
 /// Adds a consumer's awake partition to the pending fetch of its session, and reads it while the idle cache
 /// has its new records.
 pub fn read_one(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, index: u32, key: PartitionKey) -> Outcome {
-    let Some((slot, member)) = cx.fetch_sessions.get(fetch.session).and_then(|session| session.take(index))
+    let Some((slot, member)) =
+        cx.fetch_sessions.get(fetch.session.id).and_then(|session| session.take(index))
     else {
         return proceed(cx, fetch);
     };
     let entry = add_entry(&mut fetch, slot, member, key, metrics_slot(cx.node.topic(key.topic)));
-    fetch.is_unsorted = entry > 0;
+    fetch.order.is_unsorted = entry > 0;
     retry_partition(cx, fetch, entry)
 }
 
@@ -157,7 +158,7 @@ pub(super) fn add_entry(
 ) -> u32 {
     let topic = fetch.topic(&member.topic.name, member.topic.id, metrics_slot);
     member.entry = fetch.entries.len() as u32;
-    let position = member.read_position(fetch.pipelining == Pipelining::On);
+    let position = member.read_position(fetch.pipelining.is_on());
     fetch.add_entry(topic, member.partition, position, Some(key), slot);
     fetch.missing += 1;
     member.entry
@@ -165,7 +166,7 @@ pub(super) fn add_entry(
 
 /// Ends the wait of a pending fetch.
 pub fn expedite(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
-    if std::mem::take(&mut fetch.timed) {
+    if std::mem::take(&mut fetch.wakes.has_timer) {
         cx.node.timers.remove(fetch.deadline, &Timer::Request(cx.request));
     }
     fetch.deadline = cx.now.mono;

@@ -143,11 +143,11 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     entries::collect(cx, request, opening, &mut fetch);
     if !(0..=1).contains(&request.isolation_level) && fetch.entries.iter().any(|entry| entry.result.is_none())
     {
-        if !fetch.incremental {
-            cx.fetch_sessions.remove(fetch.session);
+        if !fetch.session.is_incremental {
+            cx.fetch_sessions.remove(fetch.session.id);
         }
-        cx.fetch_sessions.abandon(fetch.session, cx.request);
-        return_session(cx.node, cx.fetch_sessions, fetch.session);
+        cx.fetch_sessions.abandon(fetch.session.id, cx.request);
+        return_session(cx.node, cx.fetch_sessions, fetch.session.id);
         cx.waiting.end_fetch(&mut cx.node.timers, cx.request, fetch);
         return respond_unknown_error(cx, request);
     }
@@ -168,7 +168,7 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
                 cx.client.throttled_ms.max(request.max_wait_ms.min(OVER_BUDGET_THROTTLE_MS));
         }
     }
-    fetch.watch_below = if watch { fetch.min_bytes.clamp(0, i64::from(i32::MAX)) as i32 } else { 0 };
+    fetch.wakes.watch_below = if watch { fetch.min_bytes.clamp(0, i64::from(i32::MAX)) as i32 } else { 0 };
     dispatch_all(cx, &mut fetch);
     proceed(cx, fetch)
 }
@@ -195,7 +195,7 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
             cx.wait(Wait::Fetch(fetch))
         };
     }
-    if fetch.is_unsorted {
+    if fetch.order.is_unsorted {
         fetch.sort();
     }
     if !fetch.awaits_disk() && fetch.entries.iter().any(|entry| entry.corruption == CorruptionState::Detected)
@@ -231,7 +231,7 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
     if fetch.entries.iter().any(|entry| entry.watching || entry.has_waiter) {
         drop_watches(cx.node, cx.partitions, cx.fetch_sessions, cx.request, &fetch, cx.effects);
     }
-    return_session(cx.node, cx.fetch_sessions, fetch.session);
+    return_session(cx.node, cx.fetch_sessions, fetch.session.id);
     if !cx.waiting.end_fetch(&mut cx.node.timers, cx.request, fetch) {
         cx.scratch.trim();
     }
@@ -245,7 +245,7 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
 /// delayed, since sockets are flushed after the pass.
 pub fn retry_partition(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, entry: u32) -> Outcome {
     fetch_partition(cx, &mut fetch, entry, false);
-    if !std::mem::replace(&mut fetch.is_woken, true) {
+    if !std::mem::replace(&mut fetch.wakes.is_woken, true) {
         cx.waiting.woken_fetches.push_back(cx.request);
     }
     cx.wait(Wait::Fetch(fetch))
@@ -264,8 +264,8 @@ pub fn abandon(
         entry.watching |= entry.result.is_none();
     }
     drop_watches(turn.node, turn.partitions, sessions, request, &fetch, turn.effects);
-    sessions.abandon(fetch.session, request);
-    return_session(turn.node, sessions, fetch.session);
+    sessions.abandon(fetch.session.id, request);
+    return_session(turn.node, sessions, fetch.session.id);
     // Their buffers must not stay allocated until the fetch is reused.
     fetch.entries.clear();
     fetch.reader = None;
@@ -451,18 +451,18 @@ fn check_cache_or_read(cx: &mut Cx<'_>, fetch: &mut FetchWait, includes_recent: 
 fn read_cold(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     let ranges = fetch.entries.iter().enumerate().filter_map(|(index, entry)| entry.cold_range(index));
     let mut reader = ColdReader::new(ranges, fetch.is_bulk());
-    cx.waiting.cold.release(fetch.held);
+    cx.waiting.cold.release(fetch.memory.cold_size);
     cx.waiting.cold.take(reader.held());
     reader.read_ahead(cx, READS_MAX);
     fetch.stage = if reader.leading().next().is_some() { Stage::Reading } else { Stage::Read };
-    fetch.held = reader.held();
+    fetch.memory.cold_size = reader.held();
     fetch.reader = Some(reader);
 }
 
 /// Reports corrupt batches to the owning shards, which plan again. The other cold ranges are reread too,
 /// because the byte budget is divided again.
 fn refetch_corrupt(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
-    cx.waiting.cold.release(std::mem::take(&mut fetch.held));
+    cx.waiting.cold.release(std::mem::take(&mut fetch.memory.cold_size));
     fetch.stage = Stage::Waiting;
     fetch.reader = None;
     for index in 0..fetch.entries.len() {

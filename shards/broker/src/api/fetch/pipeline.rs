@@ -155,18 +155,19 @@ pub fn start(cx: &mut Cx<'_>) -> Outcome {
 /// Applies the window to a follower's fetch that starts.
 #[inline]
 pub(super) fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, fetch: &mut FetchWait) {
-    fetch.is_pipelining_follower = (request.may_pipeline || request.written_count >= 0)
+    let is_pipelining_follower = (request.may_pipeline || request.written_count >= 0)
         && cx.head.version >= VERSION_MIN
         && cx.client.is_follower
         && cx.node.identity.config.own.pipelines_replication;
-    let is_offered = fetch.is_pipelining_follower && !request.is_catch_up;
+    fetch.pipelining = if is_pipelining_follower { Pipelining::Later } else { Pipelining::Off };
+    let is_offered = is_pipelining_follower && !request.is_catch_up;
     if is_offered && cx.client.window.is_none() {
         cx.client.window = Some(Box::new(Window::default()));
     }
     let Some(window) = &mut cx.client.window else { return };
     if request.written_count >= 0 {
-        fetch.pipelining = Pipelining::On;
-        fetch.has_arrival = window.on_pipelined_start();
+        fetch.pipelining =
+            if window.on_pipelined_start() { Pipelining::On } else { Pipelining::OnWithoutArrival };
     } else if window.on_ordinary_fetch(cx.now.mono) && is_offered {
         fetch.pipelining = Pipelining::Offered;
     }
@@ -176,16 +177,16 @@ pub(super) fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, fetch: &mut
 /// that the follower may keep in flight, or 0 for only one.
 pub(super) fn on_response(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> usize {
     let Some(window) = &mut cx.client.window else { return 0 };
-    if fetch.pipelining == Pipelining::Off {
+    if !fetch.pipelining.uses_window() {
         return window.on_response(cx.now.mono, 0, false);
     }
-    cx.node.metrics.replication.pipelined_fetches += u64::from(fetch.pipelining == Pipelining::On);
-    let session = cx.fetch_sessions.get(fetch.session);
-    let mut session = session.filter(|it| fetch.session_watches && it.pending == Some(cx.request));
+    cx.node.metrics.replication.pipelined_fetches += u64::from(fetch.pipelining.is_on());
+    let session = cx.fetch_sessions.get(fetch.session.id);
+    let mut session = session.filter(|it| fetch.session.holds_watches && it.pending == Some(cx.request));
     // A connection moves only while it has no request.
     let is_moving = cx.node.pending_moves.iter().any(|it| it.conn == cx.request.conn);
     // Otherwise every fetch reads all partitions, which should happen only once in a round trip.
-    let skips_idle = fetch.watch_below > 0 && cx.node.stuck_shards.is_empty();
+    let skips_idle = fetch.wakes.watch_below > 0 && cx.node.stuck_shards.is_empty();
     let mut may_continue = session.is_some() && skips_idle && !is_moving;
     let mut size = 0_u32;
     for entry in &mut fetch.entries {
@@ -197,7 +198,7 @@ pub(super) fn on_response(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> usize {
             continue;
         }
         may_continue = false;
-        if fetch.pipelining == Pipelining::On {
+        if fetch.pipelining.is_on() {
             entry.result = None;
             entry.granted = 0;
             session.iter_mut().for_each(|session| session.make_awake(entry.session_slot.index));

@@ -18,7 +18,7 @@ const RESPONSE_BYTES_MAX: u32 = 16 << 20;
 #[cold]
 pub(super) fn read(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> bool {
     let bytes_max = cx.waiting.cold.remote_share().min(RESPONSE_BYTES_MAX.into()) as u32;
-    let mut left = bytes_max.saturating_sub(fetch.held);
+    let mut left = bytes_max.saturating_sub(fetch.memory.cold_size);
     let mut has_started = false;
     for index in 0..fetch.entries.len() {
         let entry = &mut fetch.entries[index];
@@ -33,7 +33,7 @@ pub(super) fn read(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> bool {
             continue;
         }
         cx.waiting.cold.take(size);
-        fetch.held = fetch.held + size;
+        fetch.memory.cold_size = fetch.memory.cold_size + size;
         left = left - size;
         has_started = true;
         let params = FetchParams { max_bytes: size as i32, watch_below: 0, ..fetch.params(index, false) };

@@ -11,7 +11,7 @@ use protocol::{ErrorCode, Offset};
 use crate::api::fetch::idle_partitions::may_redirect;
 use crate::api::fetch::pipeline;
 use crate::api::fetch::stream::{self, Source, Stream};
-use crate::api::fetch::wait::{FetchEntry, FetchWait, Pipelining};
+use crate::api::fetch::wait::{FetchEntry, FetchWait};
 use crate::api::leaders::Leaders;
 use crate::api::{Cx, Outcome};
 use crate::connections::close::CloseReason;
@@ -69,18 +69,18 @@ pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
     let cold = ranges.cold.into_iter().map(|at| (at - from, Source::Cold));
     let mut parts: VecDeque<(usize, Source)> = files.chain(cold).collect();
     parts.make_contiguous().sort_by_key(|(at, _)| *at);
-    cx.waiting.cold.release(std::mem::take(&mut fetch.held));
+    cx.waiting.cold.release(std::mem::take(&mut fetch.memory.cold_size));
     cx.waiting.cold.take(reader.held());
     stream::resume(cx, Box::new(Stream { head: fetch.head, text, text_sent: 0, parts, reader }))
 }
 
 /// Records the results in the fetch session, and drops unchanged partitions from an incremental response.
 fn update_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
-    if fetch.session == 0 {
+    if fetch.session.id == 0 {
         return;
     }
-    let id = fetch.session;
-    let incremental = fetch.incremental;
+    let id = fetch.session.id;
+    let incremental = fetch.session.is_incremental;
     let core = cx.node.core;
     let is_from_follower = fetch.is_from_follower();
     let Some((session, cache)) = cx.fetch_sessions.get_with_idle(id) else { return };
@@ -142,10 +142,10 @@ fn put_body(
     fetch: &mut FetchWait,
 ) -> Result<(), EncodeError> {
     let version = fetch.head.version;
-    let session = fetch.session;
+    let session = fetch.session.id;
     let mut writer = FetchResponseWriter::begin(out, version, throttle_ms, 0, session, count_topics(fetch))?;
     writer.set_window(window);
-    let is_pipelined = fetch.pipelining == Pipelining::On;
+    let is_pipelined = fetch.pipelining.is_on();
     let metrics = &mut node.metrics;
     let mut leaders = Leaders::new(&node.image);
     let mut index = 0;

@@ -124,13 +124,80 @@ pub enum Stage {
     Read,
 }
 
-/// A fetch's part in pipelined replication (`pipeline`).
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+/// A fetch's part in pipelined replication (`pipeline`), from the least to the most.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Pipelining {
     Off,
+    /// It is an ordinary fetch of a follower that pipelines at other times, as once it has caught up.
+    Later,
     /// It is an ordinary fetch, whose response may open the window.
     Offered,
     On,
+    /// It is pipelined, and the follower has sent nothing since the previous fetch started.
+    OnWithoutArrival,
+}
+
+impl Pipelining {
+    #[must_use]
+    pub fn is_on(self) -> bool {
+        self >= Self::On
+    }
+
+    /// Whether its response may open the window, or keep it open.
+    #[must_use]
+    pub fn uses_window(self) -> bool {
+        self >= Self::Offered
+    }
+
+    /// Whether the fetch shows that its sender is alive.
+    #[must_use]
+    pub fn has_arrival(self) -> bool {
+        self != Self::OnWithoutArrival
+    }
+}
+
+/// A fetch's use of its session. The default is that of a fetch without one.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct InSession {
+    /// The id for the response; 0 for none.
+    pub id: i32,
+    /// Whether the response omits unchanged partitions.
+    pub is_incremental: bool,
+    /// Whether the fetch also waits for idle partitions, which have no entries (`idle_partitions`).
+    pub has_idle_partitions: bool,
+    /// Whether the session, a follower's, holds the watches of the partitions that are at their log end.
+    pub holds_watches: bool,
+}
+
+/// How a pending fetch is woken.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct Wakes {
+    /// A partition with fewer bytes than this leaves a watch; 0 leaves none.
+    pub watch_below: i32,
+    /// Whether a timer runs for the deadline.
+    pub has_timer: bool,
+    /// Whether the fetch is in `Waiting::woken_fetches`.
+    pub is_woken: bool,
+}
+
+/// The bytes that a fetch has taken from the shard's budgets, until it ends.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct Memory {
+    /// The fetch and its possible watches; 0 for a small fetch.
+    pub size: usize,
+    /// The part of `size` for unknown topics and partitions.
+    pub absent_size: usize,
+    /// The buffers of cold and remote reads.
+    pub cold_size: u32,
+}
+
+/// How the entries' positions differ from the order of the session, and from their ids.
+#[derive(Default, Debug)]
+pub struct Order {
+    /// Whether awake partitions were appended out of the order of the session.
+    pub is_unsorted: bool,
+    /// The index of each entry by its id, as of the last sort.
+    indexes: Vec<u32>,
 }
 
 /// A topic of a fetch.
@@ -146,62 +213,40 @@ pub struct FetchTopic {
 /// A pending Fetch request.
 pub struct FetchWait {
     pub head: RequestHead,
-    /// Since when in this wait every partition has had a result; `NEVER` before that.
-    pub answered_at: Mono,
-    /// The missing results are reads from remote storage.
-    pub is_reading_remote: bool,
-    /// When the fetch completes even without `min_bytes`.
-    pub deadline: Mono,
-    /// Bytes to wait for.
-    pub min_bytes: i64,
-    /// Limits the record bytes in the response. The first batch may exceed it.
-    pub max_bytes: i64,
-    /// `read_committed`: stop at the last stable offset.
-    pub committed: bool,
     /// The kind of fetcher. A follower's offsets are in the partition entries.
     pub by: FetchedBy,
     /// The follower's catch-up fetcher has sent it.
     pub is_catch_up: bool,
+    /// `read_committed`: stop at the last stable offset.
+    pub committed: bool,
+    /// Bytes to wait for.
+    pub min_bytes: i64,
+    /// Limits the record bytes in the response. The first batch may exceed it.
+    pub max_bytes: i64,
+    /// When the fetch completes even without `min_bytes`.
+    pub deadline: Mono,
     pub pipelining: Pipelining,
-    /// Its follower pipelines, or will once it has caught up.
-    pub is_pipelining_follower: bool,
-    /// False for a pipelined fetch if the follower has sent nothing since the previous one started.
-    pub has_arrival: bool,
-    /// The session id for the response; 0 for none.
-    pub session: i32,
-    /// Whether the response omits unchanged partitions.
-    pub incremental: bool,
-    /// Whether the fetch also waits for idle partitions, which have no entries (`idle_partitions`).
-    pub has_idle_partitions: bool,
-    /// Whether a follower's session holds the watches of the partitions that are at their log end.
-    pub session_watches: bool,
-    /// A partition with fewer bytes than this leaves a watch; 0 leaves none.
-    pub watch_below: i32,
-    /// Whether a timer runs for the deadline.
-    pub timed: bool,
-    /// Whether the fetch is in `Waiting::woken_fetches`.
-    pub is_woken: bool,
+    pub session: InSession,
+
     /// The partitions, in read order.
     pub entries: Vec<FetchEntry>,
+    pub order: Order,
+    topics: Vec<FetchTopic>,
+    names: String,
     /// The count of partitions without a result.
     pub missing: u32,
     /// The bytes in the read plans of all results.
     pub planned_size: i64,
+
     pub stage: Stage,
+    pub wakes: Wakes,
+    /// Since when in this wait every partition has had a result; `NEVER` before that.
+    pub answered_at: Mono,
+    /// The missing results are reads from remote storage.
+    pub is_reading_remote: bool,
     /// Set from [`Stage::Reading`] on.
     pub reader: Option<ColdReader>,
-    /// The bytes that count against the cold read budget.
-    pub held: u32,
-    /// The memory of the fetch and its possible watches, in bytes; 0 for a small fetch.
-    pub size: usize,
-    /// The part of `size` for unknown topics and partitions.
-    pub absent_size: usize,
-    /// Whether awake partitions were appended out of the order of the session.
-    pub is_unsorted: bool,
-    /// The index of each entry by its id, as of the last sort.
-    indexes: Vec<u32>,
-    topics: Vec<FetchTopic>,
-    names: String,
+    pub memory: Memory,
 }
 
 impl FetchWait {
@@ -209,64 +254,45 @@ impl FetchWait {
     pub fn new(head: RequestHead) -> Box<Self> {
         Box::new(Self {
             head,
-            answered_at: Mono::NEVER,
-            is_reading_remote: false,
-            deadline: Mono(0),
-            min_bytes: 0,
-            max_bytes: 0,
-            committed: false,
             by: FetchedBy::LeaderOnly,
             is_catch_up: false,
+            committed: false,
+            min_bytes: 0,
+            max_bytes: 0,
+            deadline: Mono(0),
             pipelining: Pipelining::Off,
-            is_pipelining_follower: false,
-            has_arrival: true,
-            session: 0,
-            incremental: false,
-            has_idle_partitions: false,
-            session_watches: false,
-            watch_below: 0,
-            timed: false,
-            is_woken: false,
+            session: InSession::default(),
             entries: Vec::new(),
+            order: Order::default(),
+            topics: Vec::new(),
+            names: String::new(),
             missing: 0,
             planned_size: 0,
             stage: Stage::Waiting,
+            wakes: Wakes::default(),
+            answered_at: Mono::NEVER,
+            is_reading_remote: false,
             reader: None,
-            held: 0,
-            size: 0,
-            absent_size: 0,
-            is_unsorted: false,
-            indexes: Vec::new(),
-            topics: Vec::new(),
-            names: String::new(),
+            memory: Memory::default(),
         })
     }
 
     /// Clears the fetch for reuse and keeps its allocations.
     pub fn reset(&mut self, head: RequestHead) {
         self.head = head;
-        self.is_reading_remote = false;
         self.pipelining = Pipelining::Off;
-        self.is_pipelining_follower = false;
-        self.has_arrival = true;
-        self.session = 0;
-        self.incremental = false;
-        self.has_idle_partitions = false;
-        self.session_watches = false;
-        self.watch_below = 0;
-        self.timed = false;
-        self.is_woken = false;
+        self.session = InSession::default();
         self.entries.clear();
+        self.order.is_unsorted = false;
+        self.order.indexes.clear();
+        self.topics.clear();
+        self.names.clear();
         self.missing = 0;
         self.planned_size = 0;
         self.stage = Stage::Waiting;
-        self.held = 0;
-        self.size = 0;
-        self.absent_size = 0;
-        self.is_unsorted = false;
-        self.indexes.clear();
-        self.topics.clear();
-        self.names.clear();
+        self.wakes = Wakes::default();
+        self.is_reading_remote = false;
+        self.memory = Memory::default();
     }
 
     /// Whether the allocations are small enough to be pooled.
@@ -275,14 +301,14 @@ impl FetchWait {
         is_small(&self.entries, &self.topics, &self.names)
     }
 
-    /// Sets `size` and `absent_size`.
+    /// Sets [`Memory::size`] and [`Memory::absent_size`].
     pub fn measure(&mut self) {
         let present = self.entries.iter().filter(|entry| entry.key.is_some()).count();
-        self.size = self.entries.len() * size_of::<FetchEntry>()
+        self.memory.size = self.entries.len() * size_of::<FetchEntry>()
             + present * WATCH_SIZE
             + self.topics.len() * size_of::<FetchTopic>()
             + self.names.len();
-        self.absent_size = (self.entries.len() - present) * size_of::<FetchEntry>()
+        self.memory.absent_size = (self.entries.len() - present) * size_of::<FetchEntry>()
             + self.topics.len().saturating_sub(present) * size_of::<FetchTopic>()
             + self.names.len().saturating_sub(present * NAME_LENGTH_MAX);
     }
@@ -349,21 +375,21 @@ impl FetchWait {
         let FetchEntry { position, session_slot, .. } = self.entries[entry];
         let FetchPosition { offset, max_bytes, leader_epoch, last_fetched_epoch, log_start, hw, is_ahead } =
             position;
-        let Self { committed, watch_below, mut by, .. } = *self;
+        let Self { committed, wakes: Wakes { watch_below, .. }, mut by, .. } = *self;
         // The owning shard lists the aborted transactions of the whole planned range, so the range is limited
         // to what the response can hold. So is one whose end must be known.
-        let needs_end = self.pipelining != Pipelining::Off;
+        let needs_end = self.pipelining.uses_window();
         let max_bytes =
             if committed || needs_end { max_bytes.min(self.max_bytes.max(0) as i32) } else { max_bytes };
         if let FetchedBy::Follower(replica) = &mut by {
             replica.log_start = log_start;
             replica.hw = hw;
             replica.needs_end = needs_end;
-            replica.is_fresh = is_fresh && self.has_arrival && !is_ahead;
-            if self.is_pipelining_follower {
+            replica.is_fresh = is_fresh && self.pipelining.has_arrival() && !is_ahead;
+            if self.pipelining != Pipelining::Off {
                 replica.share_size = self.max_bytes as i32 / self.entries.len() as i32;
             }
-            let id = NonZeroI32::new(self.session).filter(|_| self.session_watches);
+            let id = NonZeroI32::new(self.session.id).filter(|_| self.session.holds_watches);
             replica.session = id.map(|id| SessionMember { id, index: session_slot.index });
         }
         FetchParams { offset, max_bytes, leader_epoch, last_fetched_epoch, committed, watch_below, by }
@@ -392,16 +418,16 @@ impl FetchWait {
     /// The index of the entry with this id.
     #[must_use]
     pub fn index_of(&self, id: u32) -> u32 {
-        self.indexes.get(id as usize).copied().unwrap_or(id)
+        self.order.indexes.get(id as usize).copied().unwrap_or(id)
     }
 
     /// Restores the order of the session, in which the byte budget is divided and the response is written.
     pub fn sort(&mut self) {
-        self.is_unsorted = false;
+        self.order.is_unsorted = false;
         self.entries.sort_unstable_by_key(|entry| (entry.is_absent(), entry.session_slot));
-        self.indexes.resize(self.entries.len(), 0);
+        self.order.indexes.resize(self.entries.len(), 0);
         for (index, entry) in (0..).zip(&self.entries) {
-            self.indexes[entry.id as usize] = index;
+            self.order.indexes[entry.id as usize] = index;
         }
         // Adjacent partitions of a topic share its entry in the response.
         for index in 1..self.entries.len() {
@@ -421,7 +447,7 @@ impl FetchWait {
     pub fn fill(&mut self, entry: u32, result: FetchResult) {
         let Some(entry) = self.entries.get_mut(entry as usize) else { return };
         entry.watching |= result.readiness == Readiness::Watching;
-        entry.has_waiter |= result.idle.is_some() && self.watch_below > 0;
+        entry.has_waiter |= result.idle.is_some() && self.wakes.watch_below > 0;
         self.planned_size += planned_size(&result);
         match &entry.result {
             Some(previous) => self.planned_size -= planned_size(previous),
@@ -506,7 +532,7 @@ impl FetchWait {
             return true;
         }
         let mut bytes = 0;
-        let mut requested = self.has_idle_partitions;
+        let mut requested = self.session.has_idle_partitions;
         for entry in &self.entries {
             let Some(result) = &entry.result else { continue };
             if entry.is_absent() {
