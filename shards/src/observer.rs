@@ -16,7 +16,7 @@ use metadata::image::Image;
 
 use crate::inbox::{Command, Inbox};
 use crate::net::acceptor::{Controls, RejectedConnections};
-use crate::reports::{Observation, PendingReport};
+use crate::reports::{Observation, PendingReport, TlsReport};
 use crate::stats::{Snapshot, Stats};
 
 #[derive(Clone)]
@@ -111,16 +111,19 @@ impl Observer {
         self.controls.listeners.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// For each listener name with TLS: its failed handshakes, and when its certificate and its first CRL
-    /// expire, in seconds since 1970.
+    /// One for each listener name with TLS.
     #[must_use]
-    pub fn tls(&self) -> Vec<(String, u64, [Option<i64>; 2])> {
+    pub fn tls(&self) -> Vec<TlsReport> {
         let listeners = self.tls.all().into_iter();
         listeners
             .map(|tls| {
                 let context = tls.context();
-                let expiries = [context.expires_at_s, context.crl_expires_at_s];
-                (tls.name.clone(), tls.failures.load(Ordering::Relaxed), expiries)
+                TlsReport {
+                    listener: tls.name.clone(),
+                    failed_handshakes: tls.failures.load(Ordering::Relaxed),
+                    certificate_expires_at_s: context.expires_at_s,
+                    crl_expires_at_s: context.crl_expires_at_s,
+                }
             })
             .collect()
     }

@@ -2,13 +2,13 @@
 //! for new ones.
 
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use broker::messages::peer::LinkPeer;
 use broker::metrics::TopicCounts;
 use broker::report::{CoreReport, Report, ReportRequest};
 use protocol::Map;
 
+use crate::sys::tcp::RoundTrips;
 use crate::sys::thread::lock;
 
 /// A query on its way to a core.
@@ -28,11 +28,20 @@ pub struct Observation {
     pub links: Vec<(LinkPeer, LinkReport)>,
 }
 
+/// Times are in seconds since 1970.
+pub struct TlsReport {
+    pub listener: String,
+    pub failed_handshakes: u64,
+    pub certificate_expires_at_s: Option<i64>,
+    /// That of the first CRL to expire.
+    pub crl_expires_at_s: Option<i64>,
+}
+
 /// TCP's figures for the connections with one other node. The counters are of what this node has sent.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct LinkReport {
-    /// Smoothed, and the least of the last minutes. `None` without a recent acknowledgement.
-    pub round_trips: Option<[Duration; 2]>,
+    /// `None` without a recent acknowledgement.
+    pub round_trips: Option<RoundTrips>,
     pub segments: u64,
     pub retransmissions: u64,
     /// Retransmissions that the other node already had.
@@ -43,7 +52,10 @@ impl LinkReport {
     /// The shortest round trips count, since a late acknowledgement or a queue only adds to the network's.
     pub fn add(&mut self, other: &Self) {
         let both = self.round_trips.into_iter().chain(other.round_trips);
-        self.round_trips = both.reduce(|one, next| [0, 1].map(|index| one[index].min(next[index])));
+        self.round_trips = both.reduce(|one, next| RoundTrips {
+            smoothed: one.smoothed.min(next.smoothed),
+            least: one.least.min(next.least),
+        });
         self.segments += other.segments;
         self.retransmissions += other.retransmissions;
         self.duplicates += other.duplicates;

@@ -8,12 +8,14 @@ pub mod lag;
 pub mod metric;
 pub mod process;
 pub mod raft_rates;
+pub mod rates;
 
 use crate::log;
 use crate::os::wall_clock;
 use crate::view::lag::Lags;
 use crate::view::process::Process;
 use crate::view::raft_rates::RaftRates;
+use crate::view::rates::{Rates, Reading};
 use metadata::config::static_config::StaticConfig;
 use metadata::image::Image;
 use metadata::topics::Topic;
@@ -22,7 +24,7 @@ use shards::metrics::{ApiCounts, TopicCounts};
 use shards::report::{
     ClientReport, CoreReport, GroupCount, PartitionReport, QuotaReport, Report, ReportRequest,
 };
-use shards::{LinkPeer, LinkReport, Observation, Observer, Snapshot, Traffic};
+use shards::{LinkPeer, LinkReport, Observation, Observer, Snapshot, TlsReport, Traffic};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -153,20 +155,24 @@ pub struct Core {
     pub busy: Duration,
     /// The idle ratio since the previous view, or since the start.
     pub idle: f64,
-    /// Bytes per second sent and received for throttled replicas, over the same interval.
-    pub throttled_rates: [f64; 2],
-    /// Allowed and denied authorization checks per minute, over the same interval.
-    pub authorization_rates: [f64; 2],
-    /// Rebalances per second of consumer, share and streams groups, over the same interval.
-    pub rebalance_rates: [f64; 3],
-    /// Share-partition state writes per second, over the same interval.
-    pub share_write_rate: f64,
+    pub rates: Rates,
     pub raft_rates: RaftRates,
-    /// For each listener, per second: connections opened and closed, bytes received and sent, and
-    /// authentications that succeeded and failed.
-    pub listener_rates: Vec<[f64; 6]>,
-    /// Replica fetches per second, by leader.
-    pub fetch_rates: Vec<(BrokerId, f64)>,
+}
+
+/// The connections of one kind of client software on one listener and core.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub struct SoftwareKey {
+    pub name: String,
+    pub version: String,
+    pub listener: String,
+    pub core: String,
+}
+
+/// Drops outside the event loops.
+pub struct Drops {
+    pub item: &'static str,
+    pub reason: &'static str,
+    pub count: u64,
 }
 
 pub struct View {
@@ -184,31 +190,27 @@ pub struct View {
     /// Includes deleted topics.
     pub all_topics: TopicCounts,
     pub partitions: Vec<PartitionReport>,
-    /// The consumer group lag. The caller adds it, since it needs offsets from other brokers too.
     pub producers_dropped: u64,
     pub groups: Vec<GroupCount>,
     /// The number of committed offsets.
     pub offsets_count: u64,
-    /// Added by the caller, since it also comes from other brokers.
+    /// The consumer group lag. The caller adds it, since it needs offsets from other brokers too.
     pub lag: Arc<Lags>,
     /// Client telemetry (KIP-714).
     pub clients: Vec<ClientReport>,
-    /// Connections by the name and version of the client's software, the listener and the core.
-    pub software: BTreeMap<[String; 4], u64>,
+    /// The number of connections.
+    pub software: BTreeMap<SoftwareKey, u64>,
     pub quotas: Vec<QuotaReport>,
     pub image: Arc<Image>,
     /// Listener names, by index.
     pub listeners: Vec<String>,
     /// For how long each listener has been at a limit.
     pub blocked_ns: Vec<u64>,
-    /// For each listener with TLS: its name, its failed handshakes, and the days until its certificate and
-    /// its first CRL expire.
-    pub tls: Vec<(String, u64, [Option<f64>; 2])>,
+    pub tls: Vec<TlsReport>,
     /// `None` if tiered storage is off.
     pub remote_store: Option<Arc<objects::Metrics>>,
     pub process: Process,
-    /// Drops outside the event loops: the item, the reason and the count.
-    pub drops: Vec<(&'static str, &'static str, u64)>,
+    pub drops: Vec<Drops>,
 }
 
 /// The index of an event loop that did not respond.
@@ -237,62 +239,34 @@ impl View {
             let time = at.duration_since(since);
             let busy_time = busy.saturating_sub(had);
             let idle = 1.0 - (busy_time.as_secs_f64() / time.as_secs_f64().max(1e-3)).min(1.0);
-            let rate = |count: &dyn Fn(&CoreReport) -> u64| {
-                let had = before.map_or(0, |view| count(&view.cores[number].report));
-                count(&report).saturating_sub(had) as f64 / time.as_secs_f64().max(1e-3)
-            };
-            let throttled_rates =
-                [0, 1].map(|side| rate(&|report| report.shard.map_or(0, |it| it.throttled_bytes[side])));
-            let authorization_rates = [0, 1].map(|outcome| {
-                60.0 * rate(&|report| report.authorizer.map_or(0, |it| [it.allowed, it.denied][outcome]))
-            });
-            let rebalance_rates =
-                [0, 1, 2].map(|kind| rate(&|report| report.shard.map_or(0, |it| it.rebalances[kind])));
-            let share_write_rate = rate(&|report| report.shard.map_or(0, |shard| shard.share_writes.count));
             let earlier = before.map(|view| &view.cores[number]);
-            let per_second =
-                |count: u64, had: u64| count.saturating_sub(had) as f64 / time.as_secs_f64().max(1e-3);
-            let listener_rates = (0..seen.traffic.len()).map(|at| {
-                let had = earlier.map_or([0; 6], |core| listener_counts(&core.traffic, &core.report, at));
-                let counts = listener_counts(&seen.traffic, &report, at);
-                std::array::from_fn(|index| per_second(counts[index], had[index]))
-            });
-            let fetch_rates = report.fetches_by_leader.iter().map(|(leader, count)| {
-                // The count starts again when a leader has had no partition to follow.
-                let mut had = earlier.iter().flat_map(|core| &core.report.fetches_by_leader);
-                let had = had.find(|(other, had)| other == leader && had <= count);
-                (*leader, per_second(*count, had.map_or(0, |(_, count)| *count)))
-            });
+            let earlier = earlier.map(|core| Reading { report: &core.report, traffic: &core.traffic });
             cores.push(Core {
-                listener_rates: listener_rates.collect(),
-                fetch_rates: fetch_rates.collect(),
-                raft_rates: RaftRates::between(before.map(|view| &view.cores[number].report), &report, time),
+                rates: Rates::between(earlier, Reading { report: &report, traffic: &seen.traffic }, time),
+                raft_rates: RaftRates::between(earlier.map(|it| it.report), &report, time),
                 report: *report,
                 traffic: seen.traffic,
                 links: seen.links,
                 loop_,
                 busy,
                 idle,
-                throttled_rates,
-                authorization_rates,
-                rebalance_rates,
-                share_write_rate,
             });
         }
         let newest = cores.iter().max_by_key(|core| core.report.image.provenance.last);
         let image = Arc::clone(&newest.expect("a node has cores").report.image);
-        let rejected = observer.rejected_connections().map(|(reason, count)| ("connection", reason, count));
-        let drops = rejected.into_iter().chain([("log-line", "slow-reader", log::dropped_count())]).collect();
+        let rejected = observer.rejected_connections().map(|(reason, count)| Drops {
+            item: "connection",
+            reason,
+            count,
+        });
+        let log_lines = Drops { item: "log-line", reason: "slow-reader", count: log::dropped_count() };
+        let drops = rejected.into_iter().chain([log_lines]).collect();
         let mut view = View {
             facts: Arc::clone(facts),
             listeners: observer.listeners(),
             blocked_ns: observer.blocked_ns(),
             remote_store: observer.remote_store(),
-            tls: observer
-                .tls()
-                .into_iter()
-                .map(|(name, failures, expiries)| (name, failures, expiries.map(|at| at.map(days_until))))
-                .collect(),
+            tls: observer.tls(),
             state,
             is_recovering: observer.remaining_recovery().0 > 0,
             at,
@@ -384,12 +358,12 @@ impl View {
             Report::Connections { rows, next } => {
                 let known = |text: String| if text.is_empty() { "unknown".to_owned() } else { text };
                 for row in rows {
-                    let key = [
-                        known(row.software_name),
-                        known(row.software_version),
-                        row.listener,
-                        core.to_string(),
-                    ];
+                    let key = SoftwareKey {
+                        name: known(row.software_name),
+                        version: known(row.software_version),
+                        listener: row.listener,
+                        core: core.to_string(),
+                    };
                     if self.software.len() < SOFTWARE_COUNT_MAX || self.software.contains_key(&key) {
                         *self.software.entry(key).or_default() += 1;
                     }
@@ -447,15 +421,6 @@ impl View {
     }
 }
 
-/// The counters behind [`Core::listener_rates`].
-fn listener_counts(traffic: &[Traffic], report: &CoreReport, listener: usize) -> [u64; 6] {
-    let [opened, closed, received, sent] =
-        traffic.get(listener).map_or([0; 4], |it| [it.opened, it.closed, it.received, it.sent]);
-    let [succeeded, failed] =
-        report.authentications.get(listener).map_or([0; 2], |it| [it.authenticated, it.failed]);
-    [opened, closed, received, sent, succeeded, failed]
-}
-
 /// Queries several loops concurrently. The results are ordered by loop.
 async fn query_all(
     observer: &Observer,
@@ -484,8 +449,4 @@ async fn query_all(
 /// Checks that every event loop responds.
 pub async fn check_liveness(observer: &Observer) -> Result<(), Unresponsive> {
     query_all(observer, (0..observer.cores_count()).map(|core| (core, ReportRequest::Alive))).await.map(drop)
-}
-
-fn days_until(time_s: i64) -> f64 {
-    (time_s - wall_clock().0 / 1000) as f64 / 86_400.0
 }

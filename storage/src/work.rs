@@ -32,8 +32,16 @@ pub struct SidecarWrite {
     /// Truncate the indexes after the bytes, create them even if empty, and sync: at a roll and a clean
     /// shutdown.
     pub last: bool,
-    /// The entry counts after the write: offset index, time index, aborted transactions.
-    pub entries: (u32, u32, usize),
+    /// As of the end of the write.
+    pub entries: EntryCounts,
+}
+
+/// The entries of a segment's indexes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct EntryCounts {
+    pub index: u32,
+    pub timeindex: u32,
+    pub txnindex: usize,
 }
 
 impl SidecarWrite {
@@ -49,7 +57,7 @@ impl SidecarWrite {
 pub struct SidecarsDone {
     pub segment: Offset,
     /// As in [`SidecarWrite::entries`].
-    pub entries: (u32, u32, usize),
+    pub entries: EntryCounts,
 }
 
 /// Finishing a segment: at a roll, and for the active one at a clean shutdown. Order: sync and trim the log,

@@ -6,6 +6,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+pub use coordinator::groups::RebalanceCounts;
 pub use coordinator::positions;
 use metadata::image::Image;
 use protocol::{ApiKey, BrokerId, LeaderEpoch, Mono, Offset, Timestamp};
@@ -16,7 +17,7 @@ use crate::messages::ids::{ConnId, CoreId, PartitionKey};
 pub use crate::messages::quota::{QuotaKind, QuotaReport};
 use crate::messages::series::Series;
 use crate::messages::telemetry::ClientAttributes;
-pub use crate::messages::volume::Volume;
+pub use crate::messages::volume::{RequestCounts, Volume};
 use crate::metrics::{
     ApiCounts, FaultCounts, Histogram, LoadTimes, Metrics, RejectedCounts, ReplicationCounts, ShareCounts,
     TopicCounts,
@@ -221,6 +222,28 @@ pub struct UnitReport {
     pub is_on_probation: bool,
 }
 
+/// How long the coordinators of each kind took to load their partitions.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct CoordinatorLoads {
+    pub transaction: LoadTimes,
+    pub group: LoadTimes,
+    pub share: LoadTimes,
+}
+
+/// A shard's coordinators of one kind, by state.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct CoordinatorCounts {
+    pub loading: u64,
+    pub active: u64,
+}
+
+/// The replicated bytes of throttled replicas.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct ThrottledBytes {
+    pub sent: u64,
+    pub received: u64,
+}
+
 /// The metrics that only shards have.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct ShardReport {
@@ -247,17 +270,13 @@ pub struct ShardReport {
     pub quotas_uncounted: u64,
     pub cleaner: CleanerReport,
     pub remote_reads: RemoteReadsReport,
-    /// See [`Metrics`].
-    pub loads: [LoadTimes; 3],
+    pub loads: CoordinatorLoads,
     pub share_writes: LoadTimes,
-    /// The rebalance counts of consumer, share and streams groups.
-    pub rebalances: [u64; 3],
-    /// Share coordinators that are loading, and that are active.
-    pub share_coordinators: [u64; 2],
+    pub rebalances: RebalanceCounts,
+    pub share_coordinators: CoordinatorCounts,
     /// The metrics of share sessions and share-partitions.
     pub share: ShareCounts,
-    /// Bytes of throttled replicas: sent, received, and copied between log dirs.
-    pub throttled_bytes: [u64; 3],
+    pub throttled_bytes: ThrottledBytes,
     /// `transaction.max.timeout.ms`
     pub transaction_timeout_ms_max: u64,
     /// Followed partitions with a lasting fetch error.

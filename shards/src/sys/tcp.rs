@@ -28,14 +28,21 @@ const SAMPLE_BUFFER_SIZE: i32 = 102_400;
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(2);
 const USER_TIMEOUT_MS: u32 = 5_000;
 
+#[derive(Clone, Copy, Debug)]
+pub struct RoundTrips {
+    pub smoothed: Duration,
+    /// Of the last minutes.
+    pub least: Duration,
+}
+
 /// Parts of `tcp_info`. The counters are of the connection's whole life, and wrap.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct TcpInfo {
     /// Since data was last sent or retransmitted.
     pub sent_age: Duration,
     pub acknowledged_age: Duration,
-    /// Smoothed, and the least of the last minutes. `None` before the first measurement.
-    pub round_trips: Option<[Duration; 2]>,
+    /// `None` before the first measurement.
+    pub round_trips: Option<RoundTrips>,
     /// Segments with data, including retransmissions.
     pub segments: u32,
     pub retransmissions: u32,
@@ -101,7 +108,10 @@ pub fn info(socket: BorrowedFd<'_>) -> Option<TcpInfo> {
     Some(TcpInfo {
         sent_age: Duration::from_millis(words[11].into()),
         acknowledged_age: Duration::from_millis(words[14].into()),
-        round_trips: is_measured.then(|| [rtt_us, rtt_min_us].map(|us| Duration::from_micros(us.into()))),
+        round_trips: is_measured.then(|| RoundTrips {
+            smoothed: Duration::from_micros(rtt_us.into()),
+            least: Duration::from_micros(rtt_min_us.into()),
+        }),
         segments: words[39],
         retransmissions: words[25],
         duplicates: words[54],

@@ -10,7 +10,7 @@ use console::call::Failure;
 use protocol::Mono;
 use serde_json::{Value, json};
 use shards::Observer;
-use shards::report::{ConnectionReport, QuotaReport, Report, ReportRequest};
+use shards::report::{ConnectionReport, QuotaReport, Report, ReportRequest, RequestCounts};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
@@ -39,10 +39,12 @@ struct Key<'a> {
 #[derive(Default)]
 struct Client<'a> {
     connections: u64,
-    /// Requests, bytes in and bytes out, since the connections were opened.
-    totals: [u64; 3],
-    /// The same per second, recently.
-    rates: [f64; 3],
+    /// Since the connections were opened.
+    totals: RequestCounts,
+    /// Per second, recently.
+    request_rate: f64,
+    bytes_in_rate: f64,
+    bytes_out_rate: f64,
     slow_requests: u64,
     throttled_ms: u64,
     /// By config key.
@@ -100,10 +102,12 @@ pub fn list(connections: &Connections, query: &Query, node_id: i32) -> Result<Va
         let age_s = connections.read_at_ms.saturating_sub(it.connected_at.0) as f64 / 1000.0;
         let period_s = period.as_secs_f64().min(age_s).max(PERIOD_S_MIN);
         let client = clients.entry(key).or_default();
-        for (index, count) in recent.into_iter().enumerate() {
-            client.totals[index] += it.volume.totals[index];
-            client.rates[index] += count as f64 / period_s;
-        }
+        client.totals.requests += it.volume.totals.requests;
+        client.totals.bytes_in += it.volume.totals.bytes_in;
+        client.totals.bytes_out += it.volume.totals.bytes_out;
+        client.request_rate += recent.requests as f64 / period_s;
+        client.bytes_in_rate += recent.bytes_in as f64 / period_s;
+        client.bytes_out_rate += recent.bytes_out as f64 / period_s;
         client.connections += 1;
         client.slow_requests += it.slow_requests;
         client.throttled_ms += it.throttled_ms;
@@ -113,7 +117,8 @@ pub fn list(connections: &Connections, query: &Query, node_id: i32) -> Result<Va
             .extend(it.quotas.iter().filter(|_| query.shows_all_clients).map(|it| (it.kind.key(), it)));
     }
     let mut clients: Vec<_> = clients.into_iter().collect();
-    let bytes = |it: &Client| (it.rates[1] + it.rates[2], it.totals[1] + it.totals[2]);
+    let bytes =
+        |it: &Client| (it.bytes_in_rate + it.bytes_out_rate, it.totals.bytes_in + it.totals.bytes_out);
     clients.sort_by(|(_, one), (_, other)| {
         let [one, other] = [one, other].map(bytes);
         other.0.total_cmp(&one.0).then(other.1.cmp(&one.1))
@@ -121,7 +126,7 @@ pub fn list(connections: &Connections, query: &Query, node_id: i32) -> Result<Va
     // The sorts are stable, so the loudest of equals stay first.
     match query.call.param("sort").unwrap_or("bytes") {
         "bytes" => {}
-        "requests" => clients.sort_by(|(_, one), (_, other)| other.rates[0].total_cmp(&one.rates[0])),
+        "requests" => clients.sort_by(|(_, one), (_, other)| other.request_rate.total_cmp(&one.request_rate)),
         "quota" => clients.sort_by(|(_, one), (_, other)| other.quota_used().total_cmp(&one.quota_used())),
         "software" => clients.sort_by_key(|(key, _)| (key.software, key.version)),
         _ => return Err(Failure::invalid("The sort must be bytes, requests, quota or software.")),
@@ -140,12 +145,12 @@ pub fn list(connections: &Connections, query: &Query, node_id: i32) -> Result<Va
             "version": key.version,
             "isFollower": key.is_follower,
             "connections": client.connections,
-            "requests": client.totals[0],
-            "bytesIn": client.totals[1],
-            "bytesOut": client.totals[2],
-            "requestRate": round(client.rates[0], 1),
-            "bytesInRate": round(client.rates[1], 1),
-            "bytesOutRate": round(client.rates[2], 1),
+            "requests": client.totals.requests,
+            "bytesIn": client.totals.bytes_in,
+            "bytesOut": client.totals.bytes_out,
+            "requestRate": round(client.request_rate, 1),
+            "bytesInRate": round(client.bytes_in_rate, 1),
+            "bytesOutRate": round(client.bytes_out_rate, 1),
             "slowRequests": client.slow_requests,
             "throttledMs": client.throttled_ms,
             "quotas": quotas.collect::<Value>(),

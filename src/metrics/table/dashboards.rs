@@ -4,6 +4,7 @@
 use super::table;
 use super::values::{of_shards, quorum, times};
 use crate::view::metric::{CORE_TIME, Metric, Out, Value, attribute, gauge, histogram, total};
+use crate::view::rates::ListenerRates;
 use crate::view::{KAFKA_VERSION, View};
 use protocol::{ApiKey, ErrorCode};
 use shards::metrics::{ApiCounts, Histogram};
@@ -21,20 +22,20 @@ pub static ROWS: &[Metric] = table! {
         v.listeners.iter().zip(&v.blocked_ns).for_each(|(name, ns)| out(&[name], (*ns).into()));
     }).named(&["kafka_network_acceptor_acceptorblockedpercent_count_total"]);
     /// Connections accepted per second since an earlier scrape, by listener and core.
-    attribute(SOCKETS, "connection-creation-rate", |v, out| listener_rate(v, out, 0));
+    attribute(SOCKETS, "connection-creation-rate", |v, out| listener_rate(v, out, |r| r.connections_opened));
     /// Connections closed per second since an earlier scrape, by listener and core.
-    attribute(SOCKETS, "connection-close-rate", |v, out| listener_rate(v, out, 1));
+    attribute(SOCKETS, "connection-close-rate", |v, out| listener_rate(v, out, |r| r.connections_closed));
     /// Bytes received per second since an earlier scrape, by listener and core.
-    attribute(SOCKETS, "incoming-byte-rate", |v, out| listener_rate(v, out, 2));
+    attribute(SOCKETS, "incoming-byte-rate", |v, out| listener_rate(v, out, |r| r.bytes_received));
     /// Bytes sent per second since an earlier scrape, by listener and core.
-    attribute(SOCKETS, "outgoing-byte-rate", |v, out| listener_rate(v, out, 3));
+    attribute(SOCKETS, "outgoing-byte-rate", |v, out| listener_rate(v, out, |r| r.bytes_sent));
     /// SASL authentications that succeeded per second since an earlier scrape, by listener and core.
-    attribute(SOCKETS, "successful-authentication-rate", |v, out| listener_rate(v, out, 4));
+    attribute(SOCKETS, "successful-authentication-rate", |v, out| listener_rate(v, out, |r| r.authentications));
     /// SASL authentications that failed per second since an earlier scrape, by listener and core.
-    attribute(SOCKETS, "failed-authentication-rate", |v, out| listener_rate(v, out, 5));
+    attribute(SOCKETS, "failed-authentication-rate", |v, out| listener_rate(v, out, |r| r.failed_authentications));
     /// Open connections by the client's software. Absent for a core with over 10,000 connections.
     attribute("kafka.server:type=socket-server-metrics,clientSoftwareName=*,clientSoftwareVersion=*,listener=*,networkProcessor=*", "connections", |v, out| {
-        v.software.iter().for_each(|([name, version, listener, core], count)| out(&[name, version, listener, core], (*count).into()));
+        v.software.iter().for_each(|(key, count)| out(&[&key.name, &key.version, &key.listener, &key.core], (*count).into()));
     }).named(&["kafka_server_socket_server_metrics_connections_software"]).of_clients();
     /// Follower replicas whose fetches have failed ten times in a row. They are still retried.
     gauge("kafka.server:type=ReplicaFetcherManager,name=FailedPartitionsCount,clientId=*", |v, out| out(&["Replica"], of_shards(v, |s| s.failed_partitions).into()));
@@ -82,17 +83,17 @@ fn conversions(view: &View, out: &mut Out<'_>) {
     times(view, &mut with_records, zeros, 1.0);
 }
 
-fn listener_rate(view: &View, out: &mut Out<'_>, index: usize) {
+fn listener_rate(view: &View, out: &mut Out<'_>, of: fn(&ListenerRates) -> f64) {
     for (number, core) in view.cores.iter().enumerate() {
-        for (listener, rates) in view.listeners.iter().zip(&core.listener_rates) {
-            out(&[listener, &number.to_string()], Value::Float(rates[index]));
+        for (listener, rates) in view.listeners.iter().zip(&core.rates.listeners) {
+            out(&[listener, &number.to_string()], Value::Float(of(rates)));
         }
     }
 }
 
 fn min_fetch_rate(view: &View, out: &mut Out<'_>) {
     let mut by_leader: BTreeMap<_, f64> = BTreeMap::new();
-    for (leader, rate) in view.cores.iter().flat_map(|core| &core.fetch_rates) {
+    for (leader, rate) in view.cores.iter().flat_map(|core| &core.rates.fetches) {
         *by_leader.entry(leader).or_default() += rate;
     }
     out(&["Replica"], Value::Float(by_leader.into_values().reduce(f64::min).unwrap_or(0.0)));

@@ -2,16 +2,17 @@
 
 use crate::view::View;
 use crate::view::metric::{Metric, Out, Value, attribute, total};
-use shards::{LinkPeer, LinkReport};
+use shards::{LinkPeer, LinkReport, RoundTrips};
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 const LINK: &str = "corelog.network:type=Link,role=*,peer=*";
 
 pub static ROWS: &[Metric] = super::table! {
     /// Smoothed milliseconds until the peer, a broker's id or a controller's address, acknowledges data.
-    attribute(LINK, "round-trip-ms", |v, out| links(v, out, |it| round_trip_ms(it, 0)));
+    attribute(LINK, "round-trip-ms", |v, out| links(v, out, |it| round_trip_ms(it, |both| both.smoothed)));
     /// The shortest round trip of the last five minutes. Both are absent after 10 s without traffic.
-    attribute(LINK, "round-trip-min-ms", |v, out| links(v, out, |it| round_trip_ms(it, 1)));
+    attribute(LINK, "round-trip-min-ms", |v, out| links(v, out, |it| round_trip_ms(it, |both| both.least)));
     /// TCP segments with data that this node has sent to the peer.
     total(LINK, "segments-total", |v, out| links(v, out, |it| Some(it.segments.into())));
     /// TCP segments that this node has retransmitted to the peer.
@@ -23,8 +24,8 @@ pub static ROWS: &[Metric] = super::table! {
     attribute(LINK, "fetch-window", windows);
 };
 
-fn round_trip_ms(link: &LinkReport, index: usize) -> Option<Value<'static>> {
-    link.round_trips.map(|both| Value::Float(both[index].as_secs_f64() * 1e3))
+fn round_trip_ms(link: &LinkReport, of: fn(RoundTrips) -> Duration) -> Option<Value<'static>> {
+    link.round_trips.map(|both| Value::Float(of(both).as_secs_f64() * 1e3))
 }
 
 fn windows(view: &View, out: &mut Out<'_>) {

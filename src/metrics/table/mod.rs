@@ -22,10 +22,10 @@ use shards::metrics::Histogram;
 use shards::report::Stage;
 use std::sync::LazyLock;
 use values::{
-    all, authentications, authorizer, calls, camel_case, checks, cores, count, delayed, each, errors, groups,
-    idle, is_at_min_isr, is_under_min_isr, is_under_replicated, leader, mean_load, most, of_shards, one,
-    one_level, partitions, quorum, quorum_idle, raft_rate, rebalance_rate, requests, states, sum, throttled,
-    times, traffic, uncleanable,
+    all, authentications, authorizer, calls, camel_case, cores, count, days_until, delayed, each, errors,
+    groups, idle, is_at_min_isr, is_under_min_isr, is_under_replicated, leader, mean_load, most, of_shards,
+    one, one_level, partitions, quorum, quorum_idle, raft_rate, rate, rate_of, requests, states, sum,
+    throttled, times, traffic, uncleanable,
 };
 
 /// The JMX exporter's current and former name for this metric.
@@ -223,15 +223,11 @@ static ROWS: &[Metric] = table! {
     /// Connections closed for a request after the end of their SASL session, by listener and core.
     total("kafka.server:type=socket-server-metrics,listener=*,networkProcessor=*", "expired-connections-killed-count", |v, out| authentications(v, out, |it| it.expired));
     /// TLS handshakes that failed, with clients and with other nodes, by listener.
-    total("corelog.network:type=Tls,listener=*", "failed-handshakes-total", |v, out| v.tls.iter().for_each(|(name, count, _)| out(&[name], (*count).into())));
+    total("corelog.network:type=Tls,listener=*", "failed-handshakes-total", |v, out| v.tls.iter().for_each(|tls| out(&[&tls.listener], tls.failed_handshakes.into())));
     /// Days until the listener's own certificate expires; negative once it has.
-    attribute("corelog.network:type=Tls,listener=*", "certificate-expiry-days", |v, out| {
-        v.tls.iter().filter_map(|(name, _, days)| Some((name, days[0]?))).for_each(|(name, days)| out(&[name], Value::Float(days)));
-    });
+    attribute("corelog.network:type=Tls,listener=*", "certificate-expiry-days", |v, out| days_until(v, out, |tls| tls.certificate_expires_at_s));
     /// Days until the first of the listener's CRLs expires; negative once it has.
-    attribute("corelog.network:type=Tls,listener=*", "crl-expiry-days", |v, out| {
-        v.tls.iter().filter_map(|(name, _, days)| Some((name, days[1]?))).for_each(|(name, days)| out(&[name], Value::Float(days)));
-    });
+    attribute("corelog.network:type=Tls,listener=*", "crl-expiry-days", |v, out| days_until(v, out, |tls| tls.crl_expires_at_s));
     /// Connections closed after connections.max.idle.ms.
     gauge("kafka.network:type=SocketServer,name=ExpiredConnectionsKilledCount", |v, out| one(out, sum(v, |core| core.loop_.closed_idle)));
     /// Bytes of buffers that hold requests and unsent responses.
@@ -284,19 +280,19 @@ static ROWS: &[Metric] = table! {
     /// Always 0: replica fetchers run on the shards and have no threads of their own.
     gauge("kafka.server:type=ReplicaFetcherManager,name=DeadThreadCount,clientId=*", |_, out| out(&["Replica"], Value::Int(0)));
     /// Bytes per second sent for throttled replicas. Present once a replica has been throttled.
-    attribute("kafka.server:type=LeaderReplication", "byte-rate", |v, out| throttled(v, out, 0));
+    attribute("kafka.server:type=LeaderReplication", "byte-rate", |v, out| throttled(v, out, |s| s.throttled_bytes.sent, |r| r.throttled_bytes_sent));
     /// Bytes per second received for throttled replicas. Present once a replica has been throttled.
-    attribute("kafka.server:type=FollowerReplication", "byte-rate", |v, out| throttled(v, out, 1));
+    attribute("kafka.server:type=FollowerReplication", "byte-rate", |v, out| throttled(v, out, |s| s.throttled_bytes.received, |r| r.throttled_bytes_received));
 
     // The authorizer, if one is configured.
     /// ACLs in this node's metadata.
     attribute(AUTHORIZER, "acls-total-count", |v, out| authorizer(v, out, |cores| cores.iter().map(|core| core.report.image.acls.len()).max().unwrap_or(0).into()));
     /// Authorization checks per minute that were allowed.
-    attribute(AUTHORIZER, "authorization-allowed-rate-per-minute", |v, out| authorizer(v, out, |cores| checks(cores, 0..1)));
+    attribute(AUTHORIZER, "authorization-allowed-rate-per-minute", |v, out| authorizer(v, out, |cores| rate_of(cores, |r| r.allowed_per_minute)));
     /// Authorization checks per minute that were denied, including those that only filter a list.
-    attribute(AUTHORIZER, "authorization-denied-rate-per-minute", |v, out| authorizer(v, out, |cores| checks(cores, 1..2)));
+    attribute(AUTHORIZER, "authorization-denied-rate-per-minute", |v, out| authorizer(v, out, |cores| rate_of(cores, |r| r.denied_per_minute)));
     /// Authorization checks per minute.
-    attribute(AUTHORIZER, "authorization-request-rate-per-minute", |v, out| authorizer(v, out, |cores| checks(cores, 0..2)));
+    attribute(AUTHORIZER, "authorization-request-rate-per-minute", |v, out| authorizer(v, out, |cores| rate_of(cores, |r| r.allowed_per_minute + r.denied_per_minute)));
     /// Partitions led here with a transaction open for 5 minutes beyond transaction.max.timeout.ms (KIP-664).
     gauge("kafka.server:type=ReplicaManager,name=PartitionsWithLateTransactionsCount", |v, out| {
         let late = v.now_ms() - most(v, |s| s.transaction_timeout_ms_max) as i64 - LATE_TRANSACTION_MARGIN_MS;
@@ -517,41 +513,41 @@ static ROWS: &[Metric] = table! {
     total("kafka.server:type=raft-channel-metrics", "incoming-byte-total", |v, out| quorum(v, out, |q| q.counts.response_bytes.into()));
     // Transactions and groups.
     /// Longest load of a __transaction_state partition since the node started, in milliseconds.
-    attribute("kafka.server:type=transaction-coordinator-metrics", "partition-load-time-max", |v, out| one(out, most(v, |s| s.loads[0].ms_max)));
+    attribute("kafka.server:type=transaction-coordinator-metrics", "partition-load-time-max", |v, out| one(out, most(v, |s| s.loads.transaction.ms_max)));
     /// Mean load time of a __transaction_state partition since the node started, in milliseconds.
-    attribute("kafka.server:type=transaction-coordinator-metrics", "partition-load-time-avg", |v, out| mean_load(v, out, |s| s.loads[0]));
+    attribute("kafka.server:type=transaction-coordinator-metrics", "partition-load-time-avg", |v, out| mean_load(v, out, |s| s.loads.transaction));
     /// Longest load of a __consumer_offsets partition since the node started, in milliseconds.
-    attribute("kafka.server:type=group-coordinator-metrics", "partition-load-time-max", |v, out| one(out, most(v, |s| s.loads[1].ms_max)));
+    attribute("kafka.server:type=group-coordinator-metrics", "partition-load-time-max", |v, out| one(out, most(v, |s| s.loads.group.ms_max)));
     /// Mean load time of a __consumer_offsets partition since the node started, in milliseconds.
-    attribute("kafka.server:type=group-coordinator-metrics", "partition-load-time-avg", |v, out| mean_load(v, out, |s| s.loads[1]));
+    attribute("kafka.server:type=group-coordinator-metrics", "partition-load-time-avg", |v, out| mean_load(v, out, |s| s.loads.group));
     /// Rebalances of consumer groups, without those for a member that left or expired.
-    total("kafka.server:type=group-coordinator-metrics", "consumer-group-rebalance-count", |v, out| one(out, of_shards(v, |s| s.rebalances[0])));
+    total("kafka.server:type=group-coordinator-metrics", "consumer-group-rebalance-count", |v, out| one(out, of_shards(v, |s| s.rebalances.consumer)));
     /// Rebalances of consumer groups a second, since the previous scrape.
-    attribute("kafka.server:type=group-coordinator-metrics", "consumer-group-rebalance-rate", |v, out| rebalance_rate(v, out, 0));
+    attribute("kafka.server:type=group-coordinator-metrics", "consumer-group-rebalance-rate", |v, out| rate(v, out, |r| r.consumer_rebalances));
     /// Rebalances of share groups, without those for a member that left or expired.
-    total("kafka.server:type=group-coordinator-metrics", "share-group-rebalance-count", |v, out| one(out, of_shards(v, |s| s.rebalances[1])));
+    total("kafka.server:type=group-coordinator-metrics", "share-group-rebalance-count", |v, out| one(out, of_shards(v, |s| s.rebalances.share)));
     /// Rebalances of share groups a second, since the previous scrape.
-    attribute("kafka.server:type=group-coordinator-metrics", "share-group-rebalance-rate", |v, out| rebalance_rate(v, out, 1));
+    attribute("kafka.server:type=group-coordinator-metrics", "share-group-rebalance-rate", |v, out| rate(v, out, |r| r.share_rebalances));
     /// Rebalances of streams groups, without those for a member that left or expired.
-    total("kafka.server:type=group-coordinator-metrics", "streams-group-rebalance-count", |v, out| one(out, of_shards(v, |s| s.rebalances[2])));
+    total("kafka.server:type=group-coordinator-metrics", "streams-group-rebalance-count", |v, out| one(out, of_shards(v, |s| s.rebalances.streams)));
     /// Rebalances of streams groups a second, since the previous scrape.
-    attribute("kafka.server:type=group-coordinator-metrics", "streams-group-rebalance-rate", |v, out| rebalance_rate(v, out, 2));
+    attribute("kafka.server:type=group-coordinator-metrics", "streams-group-rebalance-rate", |v, out| rate(v, out, |r| r.streams_rebalances));
     /// Longest load of a __share_group_state partition since the node started, in milliseconds.
-    attribute("kafka.server:type=share-coordinator-metrics", "partition-load-time-max", |v, out| one(out, most(v, |s| s.loads[2].ms_max)));
+    attribute("kafka.server:type=share-coordinator-metrics", "partition-load-time-max", |v, out| one(out, most(v, |s| s.loads.share.ms_max)));
     /// Mean load time of a __share_group_state partition since the node started, in milliseconds.
-    attribute("kafka.server:type=share-coordinator-metrics", "partition-load-time-avg", |v, out| mean_load(v, out, |s| s.loads[2]));
+    attribute("kafka.server:type=share-coordinator-metrics", "partition-load-time-avg", |v, out| mean_load(v, out, |s| s.loads.share));
     /// Writes of share-partition state that this broker's share coordinators have handled.
     total("kafka.server:type=share-coordinator-metrics", "write-total", |v, out| one(out, of_shards(v, |s| s.share_writes.count)));
     /// Recent writes of share-partition state per second.
-    attribute("kafka.server:type=share-coordinator-metrics", "write-rate", |v, out| out(&[], Value::Float(v.cores.iter().map(|core| core.share_write_rate).sum())));
+    attribute("kafka.server:type=share-coordinator-metrics", "write-rate", |v, out| rate(v, out, |r| r.share_writes));
     /// Longest write of share-partition state since the node started, in milliseconds.
     attribute("kafka.server:type=share-coordinator-metrics", "write-latency-max", |v, out| one(out, most(v, |s| s.share_writes.ms_max)));
     /// Mean time of a write of share-partition state since the node started, in milliseconds.
     attribute("kafka.server:type=share-coordinator-metrics", "write-latency-avg", |v, out| mean_load(v, out, |s| s.share_writes));
     /// Partitions of __share_group_state whose coordinator is in this state on this broker.
-    attribute("kafka.server:type=share-coordinator-metrics,state=loading", "num-partitions", |v, out| one(out, of_shards(v, |s| s.share_coordinators[0]))).labelled("state", "loading");
+    attribute("kafka.server:type=share-coordinator-metrics,state=loading", "num-partitions", |v, out| one(out, of_shards(v, |s| s.share_coordinators.loading))).labelled("state", "loading");
     /// Partitions of __share_group_state whose coordinator is active on this broker.
-    attribute("kafka.server:type=share-coordinator-metrics,state=active", "num-partitions", |v, out| one(out, of_shards(v, |s| s.share_coordinators[1]))).labelled("state", "active");
+    attribute("kafka.server:type=share-coordinator-metrics,state=active", "num-partitions", |v, out| one(out, of_shards(v, |s| s.share_coordinators.active))).labelled("state", "active");
     /// Always 0: a load that fails is retried.
     attribute("kafka.server:type=share-coordinator-metrics,state=failed", "num-partitions", |_, out| one(out, 0_u64)).labelled("state", "failed");
     /// Committed offsets of the groups that this broker coordinates.
@@ -669,7 +665,7 @@ static ROWS: &[Metric] = table! {
         out(&["idle-partition", "no-room"], of_shards(v, |s| s.idle_partition_drops).into());
         out(&["client-series", "no-room"], of_shards(v, |s| s.telemetry_over_capacity).into());
         out(&["client-series", "left-out"], of_shards(v, |s| s.telemetry_left_out).into());
-        v.drops.iter().for_each(|(what, reason, count)| out(&[what, reason], (*count).into()));
+        v.drops.iter().for_each(|drops| out(&[drops.item, drops.reason], drops.count.into()));
         out(&["producer", "no-room"], v.producers_dropped.into());
     }).of_partitions();
     /// Waits that ended before a change was usable on this broker: of a request for a new partition's log

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use crate::view::metric::{Out, Value};
 use crate::view::raft_rates::RaftRates;
+use crate::view::rates::Rates;
 use crate::view::{Core, View};
+use shards::TlsReport;
 use shards::metrics::{ApiCounts, Histogram, LoadTimes, TopicCounts};
 use shards::report::{PartitionReport, QuorumReport, RemoteReport, ShardReport};
 
@@ -85,14 +87,23 @@ pub fn quorum_idle(view: &View, out: &mut Out<'_>) {
 }
 
 /// As in Kafka, the metric appears once a replica has been throttled.
-pub fn throttled(view: &View, out: &mut Out<'_>, side: usize) {
-    if view.cores.iter().filter_map(|core| core.report.shard).any(|shard| shard.throttled_bytes[side] > 0) {
-        out(&[], Value::Float(view.cores.iter().map(|core| core.throttled_rates[side]).sum()));
+pub fn throttled(view: &View, out: &mut Out<'_>, total: fn(&ShardReport) -> u64, of: fn(&Rates) -> f64) {
+    if of_shards(view, total) > 0 {
+        rate(view, out, of);
     }
 }
 
-pub fn rebalance_rate(view: &View, out: &mut Out<'_>, kind: usize) {
-    out(&[], Value::Float(view.cores.iter().map(|core| core.rebalance_rates[kind]).sum()));
+pub fn rate(view: &View, out: &mut Out<'_>, of: fn(&Rates) -> f64) {
+    out(&[], rate_of(&view.cores, of));
+}
+
+/// The days that are left, for each TLS listener that has this time.
+pub fn days_until(view: &View, out: &mut Out<'_>, of: fn(&TlsReport) -> Option<i64>) {
+    for tls in &view.tls {
+        if let Some(time_s) = of(tls) {
+            out(&[&tls.listener], Value::Float((time_s - view.now_ms() / 1000) as f64 / 86_400.0));
+        }
+    }
 }
 
 /// One value for each role of the node. The quorum's core serves the controller.
@@ -109,8 +120,8 @@ pub fn authorizer(view: &View, out: &mut Out<'_>, of: fn(&[Core]) -> Value<'stat
     }
 }
 
-pub fn checks(cores: &[Core], outcomes: std::ops::Range<usize>) -> Value<'static> {
-    Value::Float(cores.iter().flat_map(|core| &core.authorization_rates[outcomes.clone()]).sum())
+pub fn rate_of(cores: &[Core], of: fn(&Rates) -> f64) -> Value<'static> {
+    Value::Float(cores.iter().map(|core| of(&core.rates)).sum())
 }
 
 pub fn mean_load(view: &View, out: &mut Out<'_>, of: fn(&ShardReport) -> LoadTimes) {

@@ -11,7 +11,7 @@ use crate::names;
 use crate::segment::{Segment, Stage};
 use crate::snapshot;
 use crate::txn_index::ENTRY_BYTES;
-use crate::work::{Finish, Piece, Preallocate, SidecarWrite, SidecarsDone, SyncPlan, Work};
+use crate::work::{EntryCounts, Finish, Piece, Preallocate, SidecarWrite, SidecarsDone, SyncPlan, Work};
 
 /// Index entries of the active segment that may be buffered before they must be written.
 const TAIL_ENTRIES_MAX: u32 = 1024;
@@ -269,10 +269,10 @@ impl Log {
 
     fn set_persisted(&mut self, done: &SidecarsDone) {
         let Some(segment) = self.segment_mut(done.segment) else { return };
-        let (index, time, aborted) = done.entries;
+        let EntryCounts { index, timeindex, txnindex } = done.entries;
         segment.index.set_persisted(index.min(segment.written.index_entries));
-        segment.timeindex.set_persisted(time.min(segment.written.time_entries));
-        segment.aborted_persisted = segment.aborted_persisted.max(aborted.min(segment.aborted.len()));
+        segment.timeindex.set_persisted(timeindex.min(segment.written.time_entries));
+        segment.aborted_persisted = segment.aborted_persisted.max(txnindex.min(segment.aborted.len()));
     }
 }
 
@@ -303,7 +303,11 @@ fn sidecars(segment: &Segment, end: Offset, last: bool) -> SidecarWrite {
             bytes: txn_bytes,
         },
         last,
-        entries: (written.index_entries, written.time_entries, aborted),
+        entries: EntryCounts {
+            index: written.index_entries,
+            timeindex: written.time_entries,
+            txnindex: aborted,
+        },
     }
 }
 

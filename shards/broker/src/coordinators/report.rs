@@ -10,18 +10,17 @@ use super::any::AnyCoordinator;
 use super::kind::CoordinatorKind;
 use super::{Coordinators, State};
 use crate::messages::ids::PartitionKey;
-use crate::report::{GroupCount, GroupsFrom, PositionsFrom, Report};
+use crate::report::{CoordinatorCounts, GroupCount, GroupsFrom, PositionsFrom, Report};
 
 impl Coordinators {
-    /// The share coordinators that are loading, and those that are active.
     #[must_use]
-    pub fn count_share_coordinators(&self) -> [u64; 2] {
-        let mut counts = [0; 2];
+    pub fn count_share_coordinators(&self) -> CoordinatorCounts {
+        let mut counts = CoordinatorCounts::default();
         for host in self.hosts.values().filter(|host| host.kind == CoordinatorKind::Share) {
             match host.state {
                 State::Unloaded => {}
-                State::Loading(_) => counts[0] += 1,
-                State::Serving(_) => counts[1] += 1,
+                State::Loading(_) => counts.loading += 1,
+                State::Serving(_) => counts.active += 1,
             }
         }
         counts

@@ -9,18 +9,22 @@ use protocol::Mono;
 
 const WINDOW_NS: u64 = 11_000_000_000;
 
-/// Requests, bytes in and bytes out.
-pub type Counts = [u64; 3];
+#[derive(Clone, Copy, Default, Debug, PartialEq, Eq)]
+pub struct RequestCounts {
+    pub requests: u64,
+    pub bytes_in: u64,
+    pub bytes_out: u64,
+}
 
 #[derive(Clone, Copy, Default, Debug, PartialEq, Eq)]
 pub struct Volume {
-    pub totals: Counts,
+    pub totals: RequestCounts,
     /// The end of the current window, which began with a request; 0 before the first.
     window_end: Mono,
     /// The totals at its start.
-    at_window: Counts,
+    at_window: RequestCounts,
     /// A time one to two windows before that start, with its totals.
-    earlier: (Mono, Counts),
+    earlier: (Mono, RequestCounts),
 }
 
 impl Volume {
@@ -29,20 +33,25 @@ impl Volume {
         if now >= self.window_end {
             self.begin_window(now);
         }
-        self.totals[0] += 1;
-        self.totals[1] += u64::from(request_size);
-        self.totals[2] += u64::from(response_size);
+        self.totals.requests += 1;
+        self.totals.bytes_in += u64::from(request_size);
+        self.totals.bytes_out += u64::from(response_size);
     }
 
     /// The increase of the totals in a period that ends now, and the length of that period.
     #[must_use]
-    pub fn recent(&self, now: Mono) -> (Counts, Duration) {
+    pub fn recent(&self, now: Mono) -> (RequestCounts, Duration) {
         let mut volume = *self;
         if now >= self.window_end {
             volume.begin_window(now);
         }
         let (from, before) = volume.earlier;
-        (std::array::from_fn(|index| self.totals[index] - before[index]), now.since(from))
+        let increase = RequestCounts {
+            requests: self.totals.requests - before.requests,
+            bytes_in: self.totals.bytes_in - before.bytes_in,
+            bytes_out: self.totals.bytes_out - before.bytes_out,
+        };
+        (increase, now.since(from))
     }
 
     #[cold]
@@ -70,7 +79,7 @@ mod tests {
                 volume.add(at(seconds), 5000, 0);
             }
             let (counts, period) = volume.recent(at(seconds));
-            let rate = counts[1] as f64 / period.as_secs_f64();
+            let rate = counts.bytes_in as f64 / period.as_secs_f64();
             let expected = match seconds {
                 115..200 => 750.0..=1400.0,
                 217.. => 0.0..=0.0,
@@ -78,6 +87,6 @@ mod tests {
             };
             assert!(expected.contains(&rate), "{rate} at {seconds} s");
         }
-        assert_eq!(volume.totals, [20, 100_000, 0]);
+        assert_eq!(volume.totals, RequestCounts { requests: 20, bytes_in: 100_000, bytes_out: 0 });
     }
 }

@@ -6,7 +6,9 @@ use crate::api::requests::Requests;
 use crate::coordinators::Coordinators;
 use crate::node::Node;
 use crate::partitions::Partitions;
-use crate::report::{BrokersReport, CoreReport, Report, ReportRequest, ShardReport};
+use crate::report::{
+    BrokersReport, CoordinatorLoads, CoreReport, Report, ReportRequest, ShardReport, ThrottledBytes,
+};
 use crate::share::Shares;
 
 impl Report {
@@ -22,20 +24,21 @@ impl Report {
             ReportRequest::Alive => Self::Alive,
             ReportRequest::Core => {
                 let mut report = CoreReport::of(node);
-                let rebalances = node.metrics.rebalances;
+                let [transaction, group, share] = node.metrics.loads;
+                let [sent, received, _] = partitions.table.replication.throttles.total_bytes;
                 report.shard = Some(ShardReport {
                     tail: partitions.tail_counts(),
                     scrub: partitions.scrub_counts(),
                     cleaner: partitions.cleaner(),
                     remote_reads: partitions.report_remote_reads(),
                     quotas_uncounted: node.quotas.uncounted,
-                    loads: node.metrics.loads,
+                    loads: CoordinatorLoads { transaction, group, share },
                     share_writes: node.metrics.share_writes,
-                    rebalances: [rebalances.consumer, rebalances.share, rebalances.streams],
+                    rebalances: node.metrics.rebalances,
                     share_coordinators: coordinators.count_share_coordinators(),
                     share: shares.report(node),
                     moves: node.metrics.moves,
-                    throttled_bytes: partitions.table.replication.throttles.total_bytes,
+                    throttled_bytes: ThrottledBytes { sent, received },
                     transaction_timeout_ms_max: node.identity.config.fixed.transaction_max_timeout_ms as u64,
                     ..requests.report()
                 });

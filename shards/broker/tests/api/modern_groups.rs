@@ -215,7 +215,8 @@ fn a_join_counts_as_a_rebalance_of_its_group_type_and_a_leave_does_not() {
             Some(Report::Core(report)) => report.shard.unwrap().rebalances,
             _ => panic!("no report"),
         };
-        [0, 1, 2].map(|kind| of_shard(0)[kind] + of_shard(1)[kind])
+        let [one, other] = [0, 1].map(of_shard);
+        [one.consumer + other.consumer, one.share + other.share, one.streams + other.streams]
     };
     rig.request(1, &share_join());
     assert_eq!(

@@ -329,9 +329,9 @@ fn throttle_time_counts_once_and_shows_in_the_quota_reports() {
     let rows_of = |report| if let Report::Connections { rows, .. } = report { rows } else { Vec::new() };
     let mut connections = reports(&rig, &ReportRequest::Connections(None)).into_iter().flat_map(rows_of);
     let loud = connections.find(|row| row.slow_requests == 1).expect("it is connected");
-    assert_eq!((loud.volume.totals[0], u128::from(loud.throttled_ms)), (1, throttle_ms));
+    assert_eq!((loud.volume.totals.requests, u128::from(loud.throttled_ms)), (1, throttle_ms));
     assert!(
-        loud.volume.totals[1] > 1200 && loud.volume.totals[2] > 0 && loud.quotas[0].rate > 120.0,
+        loud.volume.totals.bytes_in > 1200 && loud.volume.totals.bytes_out > 0 && loud.quotas[0].rate > 120.0,
         "{loud:?}"
     );
 }
