@@ -281,8 +281,7 @@ pub fn retain_from(
 ) -> Option<SnapshotId> {
     let mut total = files.iter().map(|file| file.size).fold(log_bytes, u64::saturating_add);
     let mut keep = None;
-    for pair in files.windows(2) {
-        let [file, next] = pair else { break };
+    for [file, next] in files.array_windows() {
         let too_large = u64::try_from(retention_bytes).is_ok_and(|max| total > max);
         let age = now.wall.0.saturating_sub(file.last_log_timestamp.0);
         let too_old = retention_ms >= 0 && age > retention_ms;

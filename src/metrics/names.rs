@@ -101,7 +101,7 @@ mod tests {
     fn no_metric_is_defined_twice() {
         let mut all: Vec<_> = TABLE.iter().map(|metric| (metric.bean, metric.attribute)).collect();
         all.sort_unstable();
-        let twice = all.windows(2).find(|pair| pair[0] == pair[1]);
+        let twice = all.array_windows().find(|[one, next]| one == next);
         assert_eq!(twice, None);
     }
 }

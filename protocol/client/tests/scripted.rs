@@ -1,5 +1,6 @@
 //! The connection against a listener that follows a script.
 
+use std::assert_matches;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::thread;
@@ -104,14 +105,14 @@ fn pipelined_responses_are_matched_in_request_order() {
     }
     assert_eq!(connection.pending(), 10);
     let wrong = connection.recv::<FetchRequest<'_>>().unwrap_err();
-    assert!(matches!(wrong, Error::Api { pending: (ApiKey::Metadata, 9) }));
+    assert_matches!(wrong, Error::Api { pending: (ApiKey::Metadata, 9) });
     assert!(!connection.has_response());
     for correlation_id in 0..10 {
         assert_eq!(connection.recv::<MetadataRequest<'_>>().unwrap().controller_id, correlation_id);
         // All responses arrived in one read.
         assert_eq!(connection.has_response(), correlation_id < 9);
     }
-    assert!(matches!(connection.recv::<MetadataRequest<'_>>().unwrap_err(), Error::NothingPending));
+    assert_matches!(connection.recv::<MetadataRequest<'_>>().unwrap_err(), Error::NothingPending);
     broker.join().unwrap();
 }
 
@@ -122,7 +123,7 @@ fn wrong_correlation_id_is_an_error() {
         stream.write_all(&response(ApiKey::Metadata, 9, 7, &MetadataResponse::default())).unwrap();
     });
     let error = connect(address).call(&MetadataRequest::default(), 9).unwrap_err();
-    assert!(matches!(error, Error::Correlation { expected: 0, found: 7 }));
+    assert_matches!(error, Error::Correlation { expected: 0, found: 7 });
     broker.join().unwrap();
 }
 
@@ -149,7 +150,7 @@ fn invalid_response_size_is_rejected() {
         let mut connection = connect(address);
         connection.set_frame_size_max(bound);
         let error = connection.call(&MetadataRequest::default(), 9).unwrap_err();
-        assert!(matches!(error, Error::FrameSize(size) if size == declared), "{error}");
+        assert_matches!(error, Error::FrameSize(size) if size == declared);
         drop(connection);
         broker.join().unwrap();
     }
@@ -158,7 +159,7 @@ fn invalid_response_size_is_rejected() {
         read_frame(&mut stream);
         stream.write_all(&100_000_000i32.to_be_bytes()).unwrap();
     });
-    assert!(matches!(connect(address).call(&MetadataRequest::default(), 9), Err(Error::Closed)));
+    assert_matches!(connect(address).call(&MetadataRequest::default(), 9), Err(Error::Closed));
     broker.join().unwrap();
 }
 
@@ -171,13 +172,13 @@ fn timeout_and_disconnect_are_distinct_errors() {
     let mut connection = connect(address);
     connection.set_timeout(Duration::from_millis(50)).unwrap();
     let start = Instant::now();
-    assert!(matches!(connection.call(&MetadataRequest::default(), 9), Err(Error::Timeout)));
+    assert_matches!(connection.call(&MetadataRequest::default(), 9), Err(Error::Timeout));
     assert!(start.elapsed() < TIMEOUT);
     drop(connection);
     silent.join().unwrap();
 
     let (address, closing) = broker(|mut stream| drop(read_frame(&mut stream)));
-    assert!(matches!(connect(address).call(&MetadataRequest::default(), 9), Err(Error::Closed)));
+    assert_matches!(connect(address).call(&MetadataRequest::default(), 9), Err(Error::Closed));
     closing.join().unwrap();
 }
 
@@ -210,11 +211,11 @@ fn one_api_versions_request_gives_the_highest_common_versions() {
     assert_eq!(connection.version(ApiKey::Metadata, i16::MAX).unwrap(), ApiKey::Metadata.info().max);
     assert_eq!(connection.version(ApiKey::Produce, i16::MAX).unwrap(), 9);
     assert_eq!(connection.version(ApiKey::Produce, 7).unwrap(), 7);
-    assert!(matches!(connection.version(ApiKey::Fetch, i16::MAX), Err(Error::NoVersion(ApiKey::Fetch))));
-    assert!(matches!(
+    assert_matches!(connection.version(ApiKey::Fetch, i16::MAX), Err(Error::NoVersion(ApiKey::Fetch)));
+    assert_matches!(
         connection.version(ApiKey::Heartbeat, i16::MAX),
         Err(Error::NoVersion(ApiKey::Heartbeat))
-    ));
+    );
     assert_eq!(connection.versions().unwrap().range(ApiKey::Metadata), Some((0, 99)));
     broker.join().unwrap();
 }
@@ -345,7 +346,7 @@ fn fetch_skips_a_partial_batch_but_fails_on_a_corrupt_batch() {
     }
     let mut flipped = log;
     flipped[80] ^= 1;
-    assert!(matches!(decode_records(&flipped, Offset(10)), Err(Error::Batch(_))));
+    assert_matches!(decode_records(&flipped, Offset(10)), Err(Error::Batch(_)));
     assert_eq!(decode_records(b"", Offset(3)).unwrap(), (vec![], Offset(3)));
 }
 

@@ -411,7 +411,7 @@ fn poll_steps(cluster: &mut Cluster, growths: &[Growth], time: Duration) -> Step
             ends.extend(end);
             std::thread::sleep(POLL_PAUSE);
         }
-        let found = ends.windows(2).map(|it| (it[1].0 - it[0].0, it[1].1 - it[0].1));
+        let found = ends.array_windows().map(|[before, after]| (after.0 - before.0, after.1 - before.1));
         let found = found.filter(|(offsets, bytes)| *offsets > 0 && *bytes > 0);
         steps.entry(growth.partition.0.clone()).or_default().extend(found);
     }

@@ -379,9 +379,7 @@ fn pieces(text: &str) -> Vec<&str> {
     let mut pieces = Vec::new();
     let mut start = 0;
     let chars: Vec<(usize, char)> = text.char_indices().collect();
-    for pair in chars.windows(2) {
-        let (_, before) = pair[0];
-        let (at, after) = pair[1];
+    for &[(_, before), (at, after)] in chars.array_windows() {
         let is_hyphen = before == '-' && after.is_alphabetic() && at - start > 1;
         if (before.is_whitespace() && !after.is_whitespace()) || is_hyphen {
             pieces.push(&text[start..at]);

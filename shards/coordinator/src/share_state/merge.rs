@@ -86,9 +86,9 @@ mod tests {
             for offset in 0..24 {
                 assert_eq!(at(&merged, offset), at(&batches, offset).filter(|_| offset >= start));
             }
-            for pair in merged.windows(2) {
-                assert!(pair[0].last_offset < pair[1].first_offset);
-                assert_ne!(at(&merged, pair[0].last_offset), at(&merged, pair[0].last_offset + 1));
+            for [before, after] in merged.array_windows() {
+                assert!(before.last_offset < after.first_offset);
+                assert_ne!(at(&merged, before.last_offset), at(&merged, before.last_offset + 1));
             }
         }
     }

@@ -1,5 +1,6 @@
 //! Reading a corrupt object returns an error or the correct records, never wrong records.
 
+use std::assert_matches;
 use std::fs;
 
 use protocol::{Offset, PartitionIndex, Timestamp};
@@ -179,7 +180,7 @@ fn wrong_time_index_does_not_change_the_result_of_a_search() {
         .unwrap();
     let found =
         rig.call(StoreRequest::Search { segment: stored, timestamp: Timestamp(1100), from: Offset(0) });
-    assert!(matches!(found, Ok(StoreResponse::Found(Some((Offset(10), ..))))), "{found:?}");
+    assert_matches!(found, Ok(StoreResponse::Found(Some((Offset(10), ..)))));
 }
 
 #[test]

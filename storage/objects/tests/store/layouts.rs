@@ -1,5 +1,6 @@
 //! Both layouts on a folder, and the objects that Aiven's plugin wrote.
 
+use std::assert_matches;
 use std::fs;
 
 use aws_lc_rs::digest::{SHA256, digest};
@@ -141,7 +142,7 @@ fn every_zstd_frame_states_its_content_size() {
     let manifest: Value = serde_json::from_slice(&fs::read(bucket.file(".rsm-manifest")).unwrap()).unwrap();
     let sizes = base64::engine::general_purpose::STANDARD
         .decode(manifest["chunkIndex"]["transformedChunks"].as_str().unwrap());
-    assert!(matches!(get_frame_content_size(&sizes.unwrap()), Ok(Some(14 | 15 | 17))));
+    assert_matches!(get_frame_content_size(&sizes.unwrap()), Ok(Some(14 | 15 | 17)));
 }
 
 #[test]
@@ -200,8 +201,8 @@ fn audit_lists_missing_and_orphaned_objects() {
     fs::write(folder.0.join("kafka-tiered-storage/README"), "not of a segment").unwrap();
     let audit =
         rig.store.audit(|| Ok(vec![(damaged.clone(), Expected::All), (unfinished, Expected::Any)])).unwrap();
-    assert!(matches!(&audit.missing[..], [key] if key.ends_with(&format!("{}.timeindex", damaged.id))));
-    assert!(matches!(&audit.wrong_size[..], [(_, 5, size)] if *size == u64::from(damaged.size_bytes)));
+    assert_matches!(&audit.missing[..], [key] if key.ends_with(&format!("{}.timeindex", damaged.id)));
+    assert_matches!(&audit.wrong_size[..], [(_, 5, size)] if *size == u64::from(damaged.size_bytes));
     assert_eq!(audit.orphaned.len(), 6);
     assert!(audit.orphaned.iter().all(|(key, _)| key.contains(&orphan.id.to_string())));
 }

@@ -1,5 +1,6 @@
 //! The cache, read-ahead and the fetch quota.
 
+use std::assert_matches;
 use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
@@ -184,7 +185,7 @@ fn fetch_quota_rejects_reads_until_it_is_raised() {
     let stored = rig.copy(&segment);
     let fetch = || rig.records(read(&stored, Offset(0), MIB)).map(|(batches, _)| batches.len());
     assert_eq!([fetch(), fetch()], [Ok(segment.log.len()), Err(StoreError::Throttled)]);
-    assert!(matches!(rig.call(StoreRequest::Aborted(stored.clone())), Ok(StoreResponse::Aborted(_))));
+    assert_matches!(rig.call(StoreRequest::Aborted(stored.clone())), Ok(StoreResponse::Aborted(_)));
     rig.store.set_limits(Limits {
         copy_bytes_per_second: 1,
         fetch_bytes_per_second: 1 << 30,

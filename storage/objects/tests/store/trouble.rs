@@ -1,5 +1,6 @@
 //! Stores that are slow, down, throttling or denying access, and copies that are throttled or cancelled.
 
+use std::assert_matches;
 use std::fs;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -104,7 +105,7 @@ fn throttled_segment_copy_is_cancelled_by_deletion_and_resumed_by_a_higher_quota
         fetch_bytes_per_second: 1 << 30,
         copies_count: 1,
     });
-    assert!(matches!(copy.recv_timeout(DEADLINE), Ok(Ok(StoreResponse::Copied { .. }))));
+    assert_matches!(copy.recv_timeout(DEADLINE), Ok(Ok(StoreResponse::Copied { .. })));
 }
 
 #[test]
@@ -223,7 +224,7 @@ fn throttled_copy_with_huge_parts_leaves_memory_for_reads() {
         fetch_bytes_per_second: 1,
         copies_count: 1,
     });
-    assert!(matches!(copy.recv_timeout(DEADLINE), Ok(Ok(StoreResponse::Copied { .. }))));
+    assert_matches!(copy.recv_timeout(DEADLINE), Ok(Ok(StoreResponse::Copied { .. })));
     assert_eq!(mock.count(&["partNumber="]), 2);
 }
 
