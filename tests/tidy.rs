@@ -11,6 +11,8 @@
 mod bindings;
 #[path = "tidy/docs.rs"]
 mod docs;
+#[path = "tidy/features.rs"]
+mod features;
 #[path = "tidy/floors.rs"]
 mod floors;
 #[path = "tidy/format.rs"]
@@ -94,6 +96,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     ("sim", &["protocol", "security", "storage", "raft", "metadata", "broker", "history"]),
     ("differential", &[]),
+    ("features", &[]),
     ("history", &[]),
     ("races", &["protocol"]),
     ("skips", &[]),
@@ -126,7 +129,8 @@ const ARROWS: &[(&str, &[&str])] = &[
 ];
 
 /// Crates that any crate's tests may use.
-const TESTING: &[&str] = &["protocol", "client", "bodies", "protocol-codegen", "history", "skips"];
+const TESTING: &[&str] =
+    &["protocol", "client", "bodies", "protocol-codegen", "features", "history", "skips"];
 
 /// For each module of `broker`, the modules that it may import. All may import `messages`, which has a rule
 /// of its own; `shard` connects the modules.
@@ -525,7 +529,9 @@ fn every_dependency_of_the_workspace_says_why_it_is_here() {
     }
     for manifest in manifests() {
         for (section, names) in &manifest.sections {
-            if section.starts_with("workspace") || manifest.file.contains("fuzz/") {
+            // `features` only names crates that other dependencies bring.
+            let is_exempt = manifest.file.contains("fuzz/") || manifest.package == "features";
+            if section.starts_with("workspace") || is_exempt {
                 continue;
             }
             let text = std::fs::read_to_string(root().join(&manifest.file)).unwrap_or_default();
