@@ -1,15 +1,10 @@
 //! The authorizer on a whole node: start-up, ACL changes, forwarded principals and the audit log.
 
-use std::sync::Arc;
-
 use metadata::access::Acl;
-use metadata::records::Record;
 use protocol::client as wire;
 use protocol::client::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
-use protocol::client::create_acls::{AclCreation, CreateAclsRequest};
 use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse};
 use protocol::client::default_principal_data::DefaultPrincipalData;
-use protocol::client::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
 use protocol::client::describe_acls::DescribeAclsRequest;
 use protocol::client::envelope::EnvelopeRequest;
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
@@ -18,82 +13,16 @@ use protocol::client::incremental_alter_configs::{
 };
 use protocol::client::init_producer_id::InitProducerIdRequest;
 use protocol::client::metadata::{MetadataRequest, MetadataRequestTopic};
-use protocol::enums::AclOperation::{
-    self, All, Alter, AlterConfigs, ClusterAction, Create, Describe, Read, Write,
-};
-use protocol::enums::ResourceType::{self, Cluster, Group, Topic};
+use protocol::enums::AclOperation::{All, Alter, AlterConfigs, ClusterAction, Create, Describe, Read, Write};
+use protocol::enums::ResourceType::{Cluster, Group, Topic};
 use protocol::{Request, Uuid};
 use sim::assemble::Shape;
 use sim::rig::Rig;
+use sim::rig::acls::{ANYONE, AUTHORIZER, CLUSTER, allow, create, publish, restart_with};
 use sim::rig::clients::{CONTROLLER, decode, encode};
 use sim::rig::records::{feature, uuid};
 
-pub const AUTHORIZER: (&str, &str) = ("authorizer.class.name", metadata::authorizer::CLASS);
-pub const ANYONE: &str = "User:*";
-pub const CLUSTER: &str = "kafka-cluster";
 const DENIED: &str = "authorization denied";
-
-pub fn allow(principal: &str, operation: AclOperation, resource: ResourceType, name: &str) -> Acl {
-    Acl {
-        resource_type: resource.code(),
-        resource_name: name.to_owned(),
-        pattern_type: 3,
-        principal: principal.to_owned(),
-        host: "*".to_owned(),
-        operation: operation.code(),
-        permission: 3,
-    }
-}
-
-pub fn deny(principal: &str, operation: AclOperation, resource: ResourceType, name: &str) -> Acl {
-    Acl { permission: 2, ..allow(principal, operation, resource, name) }
-}
-
-/// Replaces a node's ACLs as a super user, and then restarts the node without `super.users`.
-pub fn restart_with(rig: &mut Rig, acls: &[Acl]) {
-    rig.shape.props = vec![(AUTHORIZER.0, AUTHORIZER.1.into()), ("super.users", "User:ANONYMOUS".into())];
-    rig.restart();
-    let all = DeleteAclsFilter {
-        resource_type_filter: 1,
-        resource_name_filter: None,
-        pattern_type_filter: 1,
-        principal_filter: None,
-        host_filter: None,
-        operation: 1,
-        permission_type: 1,
-    };
-    assert_eq!(
-        rig.request_and_wait(3, &DeleteAclsRequest { filters: vec![all] }).filter_results[0].error_code,
-        0
-    );
-    assert!(create(rig, acls).iter().all(|code| *code == 0));
-    rig.shape.props.pop();
-    rig.restart();
-}
-
-/// Replaces the ACLs in the shards' metadata directly, for a test broker that runs without a controller
-/// quorum.
-pub fn publish(rig: &mut Rig, acls: &[Acl]) {
-    let old = rig.applied().into_iter().flat_map(|image| image.acls.keys());
-    let mut records: Vec<Record> =
-        old.map(|id| Record::RemoveAcl { id: *id }).chain([Record::NoOp]).collect();
-    records.extend((1..).zip(acls).map(|(id, acl)| Record::Acl { id: uuid(id), acl: Arc::new(acl.clone()) }));
-    rig.apply(&records);
-}
-
-fn create(rig: &mut Rig, acls: &[Acl]) -> Vec<i16> {
-    let creations = acls.iter().map(|acl| AclCreation {
-        resource_type: acl.resource_type,
-        resource_name: acl.resource_name.as_str().into(),
-        resource_pattern_type: acl.pattern_type,
-        principal: acl.principal.as_str().into(),
-        host: acl.host.as_str().into(),
-        operation: acl.operation,
-        permission_type: acl.permission,
-    });
-    let response = rig.request_and_wait(3, &CreateAclsRequest { creations: creations.collect() });
-    response.results.iter().map(|result| result.error_code).collect()
-}
 
 fn node(acls: &[Acl]) -> Rig {
     let mut rig = Rig::node(Shape::default());

@@ -9,11 +9,9 @@ use broker::messages::ids::{CoreId, Issuer, ListenerId, Requester, RequesterKind
 use broker::messages::mesh::Mesh;
 use broker::messages::partition::ShardResponse;
 use broker::messages::peer::{Address, Peer, PeerError};
-use broker::metrics::RejectedCounts;
 use broker::node::Node;
 use broker::peers;
 use broker::peers::links::Links;
-use broker::report::{Report, ReportRequest};
 use coordinator::messages::Marker;
 use protocol::client::api_versions::ApiVersionsRequest;
 use protocol::client::create_topics::CreateTopicsRequest;
@@ -23,13 +21,7 @@ use protocol::records::BatchBuilder;
 use protocol::{BrokerId, ErrorCode, Mono, Offset, ProducerEpoch, ProducerId, Rng};
 use sim::assemble::Shape;
 use sim::rig::Rig;
-
-pub fn rejected_counts(rig: &Rig, core: u16) -> RejectedCounts {
-    let Some(Report::Core(report)) = rig.running().look(core, &ReportRequest::Core) else {
-        panic!("it has a core")
-    };
-    report.rejected
-}
+use sim::rig::reports::rejected_counts;
 
 fn node() -> Node {
     Node::new(CoreId(0), Arc::clone(&Rig::shards(&[]).running().identity), Rng::new(1))

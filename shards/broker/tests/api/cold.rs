@@ -4,8 +4,7 @@ use protocol::client::fetch::FetchResponse;
 use protocol::records::Batches;
 use sim::rig::Rig;
 use sim::rig::clients::Sent;
-
-use crate::disk_faults::{LOG, fetch_from, with_topic};
+use sim::rig::topic::{LOG, fetch_from, with_topic};
 
 type Fetched = Sent<FetchResponse<'static>>;
 

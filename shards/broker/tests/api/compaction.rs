@@ -1,59 +1,15 @@
 //! Log compaction on a broker: its triggers, concurrent traffic and cancellation.
 
 use metadata::records::{Record, Resource};
-use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use protocol::records::{BatchBuilder, MixedBatches};
-use protocol::{Mono, Offset};
+use protocol::Mono;
 use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
+use sim::rig::compaction::{compacted, offsets, put, put_to};
 use sim::rig::records::{config, uuid};
 
-use crate::disk_faults::fetch_from;
-
 const FIRST: &str = "t-0/00000000000000000000.log";
-
-/// Compacted topics `t` and `u`, with one batch per segment.
-pub fn compacted(settings: &[(&'static str, &str)]) -> Rig {
-    let mut rig = Rig::shards(settings);
-    let configs = [("cleanup.policy", "compact"), ("internal.segment.bytes", "300")];
-    for (id, topic) in [(1, "t"), (2, "u")] {
-        rig.apply(&configs.map(|(key, value)| config(Resource::topic(topic), key, value)));
-        rig.topic(topic, id, 1);
-    }
-    rig
-}
-
-pub fn put(rig: &mut Rig, key: &str, value: &str) {
-    put_to(rig, "t", key, value);
-}
-
-fn put_to(rig: &mut Rig, topic: &str, key: &str, value: &str) {
-    let mut batch = BatchBuilder::new(Offset(0));
-    batch.append(rig.now().wall, Some(key.as_bytes()), Some(format!("{value:0200}").as_bytes()), []);
-    let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.finish().into()) }];
-    let topic_data = vec![TopicProduceData { name: topic.into(), partition_data, ..Default::default() }];
-    let response = rig.request(9, &ProduceRequest { acks: -1, topic_data, ..Default::default() });
-    assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
-}
-
-/// The offsets that a consumer reads from the log start.
-pub fn offsets(rig: &mut Rig) -> Vec<i64> {
-    let mut offsets: Vec<i64> = Vec::new();
-    loop {
-        let from = offsets.last().map_or(0, |last| last + 1);
-        let response = rig.request(11, &fetch_from(from, 1 << 20));
-        let row = &response.responses[0].partitions[0];
-        assert_eq!(row.error_code, 0);
-        let before = offsets.len();
-        let batches = MixedBatches::new(row.records.as_deref().unwrap_or_default()).map_while(Result::ok);
-        offsets.extend(batches.map(|batch| batch.last_offset().0).filter(|offset| *offset >= from));
-        if offsets.len() == before {
-            return offsets;
-        }
-    }
-}
 
 fn cleaned(rig: &Rig) -> String {
     rig.text("cleaner-offset-checkpoint").lines().skip(2).collect()

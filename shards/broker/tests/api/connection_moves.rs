@@ -3,8 +3,7 @@
 use broker::messages::event::Event;
 use broker::messages::ids::{CoreId, PartitionKey};
 use broker::messages::mesh::Mesh;
-use broker::report::{Report, ReportRequest, ShardReport};
-use protocol::client::fetch::{FetchRequest, FetchResponse};
+use protocol::client::fetch::FetchRequest;
 use protocol::client::get_telemetry_subscriptions::GetTelemetrySubscriptionsRequest;
 use protocol::client::heartbeat::HeartbeatRequest;
 use protocol::client::metadata::MetadataRequest;
@@ -13,39 +12,14 @@ use protocol::{ErrorCode, Mono, PartitionIndex};
 use sim::assemble::Shape;
 use sim::rig::Rig;
 use sim::rig::clients::{ConnRef, PLAIN, Sent};
+use sim::rig::quotas::{produce, quota};
 use sim::rig::records::{self, uuid};
+use sim::rig::reports::report;
+use sim::rig::spread::{SHARDS, fetch, node, owner, send};
+use sim::rig::topic::fetch_from;
 
-use crate::disk_faults::fetch_from;
-use crate::quotas::{produce, quota, record};
-
-const SHARDS: u16 = 4;
 /// The number of requests to another shard that triggers a connection's first move.
 const WINDOW: usize = 16;
-
-/// A node with the topic `t`, whose partitions are on different shards, and a connection to a shard that does
-/// not own partition 0.
-pub fn node(settings: &[(&'static str, &str)]) -> (Rig, ConnRef) {
-    let mut rig = Rig::shards_of(Shape { shards: SHARDS, ..Shape::with(settings) });
-    rig.topic("t", 1, SHARDS.into());
-    let conn = rig.connect(owner(&rig, 1), PLAIN);
-    (rig, conn)
-}
-
-pub fn owner(rig: &Rig, partition: i32) -> u16 {
-    rig.running().identity.owner(PartitionKey { topic: uuid(1), partition: PartitionIndex(partition) }).0
-}
-
-pub fn send(rig: &mut Rig, conn: ConnRef, partition: i32) -> Sent<ProduceResponse<'static>> {
-    let mut request = record(10);
-    request.topic_data[0].partition_data[0].index = partition;
-    rig.send_over(conn, 9, &request)
-}
-
-/// Sends idempotent Produces to partition 0, without waiting for their responses.
-fn pipeline(rig: &mut Rig, conn: ConnRef, count: usize) -> Vec<Sent<ProduceResponse<'static>>> {
-    let request = |sequence| crate::produce_order::request(1, &[(0, Some(sequence))]);
-    (0..).take(count).map(|sequence| rig.send_over(conn, 9, &request(sequence))).collect()
-}
 
 fn offset(rig: &mut Rig, sent: Sent<ProduceResponse<'static>>) -> Option<i64> {
     rig.take_response(sent).map(|response| response.responses[0].partition_responses[0].base_offset)
@@ -56,19 +30,6 @@ fn produce_to(rig: &mut Rig, conn: ConnRef, partitions: impl IntoIterator<Item =
         let sent = send(rig, conn, partition);
         assert!(offset(rig, sent) >= Some(0));
     }
-}
-
-pub fn report(rig: &Rig, core: u16) -> ShardReport {
-    let Some(Report::Core(report)) = rig.running().look(core, &ReportRequest::Core) else {
-        panic!("it is a core")
-    };
-    report.shard.expect("it is a shard")
-}
-
-pub fn fetch(rig: &mut Rig, conn: ConnRef, request: &FetchRequest<'static>) -> FetchResponse<'static> {
-    let sent = rig.send_over(conn, 12, request);
-    rig.pass(request.max_wait_ms as u64 + 1);
-    rig.take_response(sent).expect("its time is up")
 }
 
 /// Opens a session and fetches in it until the connection has moved. Returns the session's next request.
@@ -82,6 +43,12 @@ fn move_with_session(rig: &mut Rig, conn: ConnRef, first: FetchRequest<'static>)
     }
     assert_eq!(rig.core_of(conn), owner(rig, 0));
     next
+}
+
+/// Sends idempotent Produces to partition 0, without waiting for their responses.
+fn pipeline(rig: &mut Rig, conn: ConnRef, count: usize) -> Vec<Sent<ProduceResponse<'static>>> {
+    let request = |sequence| crate::produce_order::request(1, &[(0, Some(sequence))]);
+    (0..).take(count).map(|sequence| rig.send_over(conn, 9, &request(sequence))).collect()
 }
 
 #[test]

@@ -1,17 +1,14 @@
 //! DeleteRecords: advancing the log start offset, errors, and durability.
 
 use metadata::records::Resource;
-use protocol::client::delete_records::{
-    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsResponse, DeleteRecordsTopic,
-};
+use protocol::client::delete_records::DeleteRecordsResponse;
 use sim::disk::Crash;
 use sim::faults::Kind;
 use sim::rig::Rig;
 use sim::rig::clients::Sent;
+use sim::rig::delete_records::{fetched, request};
 use sim::rig::records::config;
 use storage::Disk;
-
-use crate::disk_faults::fetch_from;
 
 /// Ten records in partition 0 of `t`.
 fn ten() -> Rig {
@@ -19,13 +16,6 @@ fn ten() -> Rig {
     rig.topic("t", 1, 2);
     (0..10).for_each(|_| rig.produce("t", 0, 1_700_000_000_000));
     rig
-}
-
-pub fn request(topic: &'static str, rows: &[(i32, i64)]) -> DeleteRecordsRequest<'static> {
-    let partitions =
-        rows.iter().map(|&(partition_index, offset)| DeleteRecordsPartition { partition_index, offset });
-    let topics = vec![DeleteRecordsTopic { name: topic.into(), partitions: partitions.collect() }];
-    DeleteRecordsRequest { topics, timeout_ms: 1_000 }
 }
 
 /// The index, error code and low watermark of each partition.
@@ -38,13 +28,6 @@ fn delete(rig: &mut Rig, topic: &'static str, rows: &[(i32, i64)]) -> Vec<(i32, 
     let versions = [0, 1, 2].map(|version| shown(&rig.request(version, &request(topic, rows))));
     assert!(versions.iter().all(|other| *other == versions[0]), "{versions:?}");
     versions[0].clone()
-}
-
-/// The error code and log start offset of a fetch.
-pub fn fetched(rig: &mut Rig, offset: i64) -> (i16, i64) {
-    let response = rig.request(11, &fetch_from(offset, 1 << 20));
-    let row = &response.responses[0].partitions[0];
-    (row.error_code, row.log_start_offset)
 }
 
 #[test]

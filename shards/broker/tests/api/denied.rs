@@ -37,9 +37,8 @@ use protocol::wire::Reader;
 use protocol::{ApiKey, Offset, Request, Timestamp, Uuid};
 use sim::assemble::Shape;
 use sim::rig::Rig;
+use sim::rig::acls::{self, ANYONE, allow, deny};
 use sim::rig::clients::{CONTROLLER, PLAIN};
-
-use crate::acls::{self, ANYONE, allow, deny};
 
 /// The permissions of the client.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

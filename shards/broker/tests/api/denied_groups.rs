@@ -31,8 +31,8 @@ use super::denied::{Exchange, May, Script};
 
 #[test]
 fn group_authorization_errors_match_kafkas() {
-    let mut rig = Rig::shards(&[crate::acls::AUTHORIZER]);
-    crate::acls::publish(&mut rig, &May::All.acls());
+    let mut rig = Rig::shards(&[sim::rig::acls::AUTHORIZER]);
+    sim::rig::acls::publish(&mut rig, &May::All.acls());
     for (name, id) in [("__consumer_offsets", 1), ("open", 2), ("secret", 3)] {
         rig.topic(name, id, 2);
     }
@@ -41,7 +41,7 @@ fn group_authorization_errors_match_kafkas() {
     let responses = run(&mut |may, _, key, version, body| {
         if may != now {
             now = may;
-            crate::acls::publish(&mut rig, &may.acls());
+            sim::rig::acls::publish(&mut rig, &may.acls());
             rig.restart();
             rig.pass(100);
         }
@@ -58,7 +58,7 @@ fn a_group_id_is_authorized_before_it_is_validated() {
     let mut rig = Rig::shards(&[]);
     let code = |rig: &mut Rig| rig.request(4, &HeartbeatRequest::default()).error_code;
     assert_eq!(code(&mut rig), 24);
-    let mut rig = Rig::shards(&[crate::acls::AUTHORIZER]);
+    let mut rig = Rig::shards(&[sim::rig::acls::AUTHORIZER]);
     assert_eq!(code(&mut rig), 30);
 }
 

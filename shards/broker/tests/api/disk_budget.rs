@@ -1,44 +1,18 @@
 //! What waits for room on a disk, what never does, and how a slow disk is logged.
 
 use broker::machine::Machine;
-use broker::node::disk_budget::{DeviceLoad, DiskBudget};
 use broker::timing::trace::{Delay, Span};
 use metadata::records::Record;
 use sim::assemble::Shape;
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
+use sim::rig::compaction::{compacted, offsets, put};
+use sim::rig::disk_budget::{budget, time_until};
+use sim::rig::numbered::{code, produce};
 use sim::rig::records::{broker, partition, uuid};
+use sim::rig::tiering::{SETTINGS, set, tier};
+use sim::rig::topic::with_topic;
 use storage::Disk;
-
-use crate::compaction::{compacted, offsets, put};
-use crate::disk_faults::with_topic;
-use crate::maintenance::{code, produce};
-use crate::remote_reads::{SETTINGS, set, tier};
-
-fn budget(rig: &Rig) -> &DiskBudget {
-    &rig.running().identity.dirs[0].budget
-}
-
-/// Producers write to the disk, and its gate has work for a minute.
-fn congest(rig: &Rig) {
-    budget(rig).on_appended(rig.now().mono);
-    budget(rig).set_load(DeviceLoad { wait_ms: 60_000, ..DeviceLoad::default() });
-}
-
-/// Advances time until `is_done`, and returns the milliseconds. If `is_congested`, each step of background
-/// work waits for a second.
-pub fn time_until(rig: &mut Rig, is_congested: bool, mut is_done: impl FnMut(&mut Rig) -> bool) -> u64 {
-    for ms in (0..15_000).step_by(100) {
-        if is_done(rig) {
-            return ms;
-        }
-        if is_congested {
-            congest(rig);
-        }
-        rig.pass(100);
-    }
-    panic!("the work has starved");
-}
 
 #[test]
 fn an_append_makes_the_budget_apply_to_all_log_dirs_of_the_device() {

@@ -5,62 +5,17 @@ use protocol::client::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
 use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
-use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use protocol::client::fetch::FetchRequest;
 use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
-use protocol::client::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
-use protocol::records::{BatchBuilder, Batches};
-use protocol::{Offset, ProducerEpoch, ProducerId, Timestamp, Uuid};
+use protocol::records::BatchBuilder;
+use protocol::{Offset, Timestamp};
 use sim::assemble::Shape;
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
-use sim::rig::clients::Sent;
+use sim::rig::pairs::{outcome_of, outcomes_of, produce, produce_at};
 use sim::rig::records::{config, partition, uuid};
+use sim::rig::topic::{LOG, fetch, fetch_from, offsets_from, with_topic};
 use storage::Disk;
-
-type Produced = Sent<ProduceResponse<'static>>;
-
-/// The first segment of the topic's partition.
-pub const LOG: &str = "t-0/00000000000000000000.log";
-
-/// Sends a batch of two records from producer 7 with the base sequence `sequence`.
-pub fn produce(rig: &mut Rig, acks: i16, sequence: i32) -> Produced {
-    produce_at(rig, acks, sequence, 1_700_000_000_000)
-}
-
-pub fn produce_at(rig: &mut Rig, acks: i16, sequence: i32, timestamp: i64) -> Produced {
-    let mut batch = BatchBuilder::new(Offset(0)).producer(ProducerId(7), ProducerEpoch(0), sequence);
-    for _ in 0..2 {
-        batch.append(Timestamp(timestamp), None, Some(b"value"), []);
-    }
-    let request = ProduceRequest {
-        transactional_id: None,
-        acks,
-        timeout_ms: 1000,
-        topic_data: vec![TopicProduceData {
-            name: "t".into(),
-            topic_id: Uuid::ZERO,
-            partition_data: vec![PartitionProduceData { index: 0, records: Some(batch.finish().into()) }],
-        }],
-    };
-    rig.send(9, &request)
-}
-
-/// `code@offset`, or `-` while the request is pending.
-pub fn outcome_of(rig: &mut Rig, sent: Produced) -> String {
-    let Some(response) = rig.take_response(sent) else { return "-".to_owned() };
-    let row = &response.responses[0].partition_responses[0];
-    format!("{}@{}", row.error_code, row.base_offset)
-}
-
-pub fn outcomes_of(rig: &mut Rig, sent: &[Produced]) -> String {
-    sent.iter().map(|sent| outcome_of(rig, *sent)).collect::<Vec<_>>().join(" ")
-}
-
-pub fn with_topic(settings: &[(&'static str, &str)]) -> Rig {
-    let mut rig = Rig::shards(settings);
-    rig.topic("t", 1, 1);
-    rig
-}
 
 #[test]
 fn a_duplicate_of_an_unwritten_batch_waits_for_the_original() {
@@ -329,56 +284,6 @@ fn a_restored_stray_partition_ignores_the_log_start_checkpoint_of_another_log() 
     for _ in 0..2 {
         rig.restart();
         assert_eq!(fetch(&mut rig, 0, 1 << 20), "0: 0");
-    }
-}
-
-/// A Fetch request for partition 0 of `t` that does not wait.
-pub fn fetch_from(offset: i64, max_bytes: i32) -> FetchRequest<'static> {
-    FetchRequest {
-        replica_id: -1,
-        max_bytes: 1 << 20,
-        topics: vec![FetchTopic {
-            topic: "t".into(),
-            partitions: vec![FetchPartition {
-                fetch_offset: offset,
-                partition_max_bytes: max_bytes,
-                current_leader_epoch: -1,
-                last_fetched_epoch: -1,
-                ..Default::default()
-            }],
-            ..Default::default()
-        }],
-        session_epoch: -1,
-        ..Default::default()
-    }
-}
-
-/// Fetches from `offset`. Returns `code:` and the base offset of each complete batch.
-pub fn fetch(rig: &mut Rig, offset: i64, max_bytes: i32) -> String {
-    let request = fetch_from(offset, max_bytes);
-    let response = rig.request(11, &request);
-    let row = &response.responses[0].partitions[0];
-    let bytes: &[u8] = row.records.as_deref().unwrap_or_default();
-    let batches = Batches::new(bytes).map_while(Result::ok);
-    let bases: Vec<_> = batches.map(|batch| format!(" {}", batch.base_offset().0)).collect();
-    format!("{}:{}", row.error_code, bases.concat())
-}
-
-/// The base offsets of the batches in `t-0` from offset `from`. Each batch must have one record.
-pub fn offsets_from(rig: &mut Rig, from: i64) -> Vec<i64> {
-    let mut offsets = Vec::new();
-    loop {
-        let next = offsets.last().map_or(from, |last| last + 1);
-        let response = rig.request(11, &fetch_from(next, 1 << 20));
-        let row = &response.responses[0].partitions[0];
-        assert_eq!(row.error_code, 0);
-        let bytes: &[u8] = row.records.as_deref().unwrap_or_default();
-        let batches = Batches::new(bytes).map_while(Result::ok);
-        let found = offsets.len();
-        offsets.extend(batches.map(|batch| batch.base_offset().0));
-        if offsets.len() == found {
-            return offsets;
-        }
     }
 }
 

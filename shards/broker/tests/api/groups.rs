@@ -559,7 +559,7 @@ fn many_groups_are_listed_over_several_turns() {
     assert!(matches!(first, 1_499 | 1_500), "{first}");
     assert_eq!(second, 1_499, "the later request is served meanwhile");
 
-    assert_eq!(crate::bounds::rejected_counts(&rig, 0).listings, 0);
+    assert_eq!(sim::rig::reports::rejected_counts(&rig, 0).listings, 0);
 
     rig.freeze(0, 1);
     let lists = [(); 2_502].map(|()| rig.send(5, &ListGroupsRequest::default()));
@@ -567,7 +567,7 @@ fn many_groups_are_listed_over_several_turns() {
     let last = rig.take_response(lists[2_501]).expect("it finds no room to wait");
     assert_eq!(last.error_code, ErrorCode::CoordinatorLoadInProgress.code());
     // Each ListGroups request makes four coordinator queries, 10,008 in all. 10,000 are queued.
-    assert_eq!(crate::bounds::rejected_counts(&rig, 0).listings, 8);
+    assert_eq!(sim::rig::reports::rejected_counts(&rig, 0).listings, 8);
 }
 
 #[test]

@@ -18,15 +18,17 @@ use protocol::enums::{AclOperation, ResourceType};
 use protocol::{ApiKey, ErrorCode, LeaderEpoch, Mono, Offset, PartitionIndex, Rng};
 use sim::assemble::Shape;
 use sim::faults::{Kind, Reason};
+use sim::rig::acls::{self, ANYONE, AUTHORIZER, allow};
+use sim::rig::callgrind::start_counting;
 use sim::rig::clients::{ConnRef, PLAIN, Sent};
+use sim::rig::compaction;
+use sim::rig::delete_records;
+use sim::rig::quotas;
+use sim::rig::spread::owner;
+use sim::rig::topic::LOG;
+use sim::rig::transactions::{UNVERIFIED, begin_transaction, end_transaction};
 use sim::rig::{Rig, records};
 use storage::{FileHandle, ReadRange, SegmentId};
-
-use crate::acls::{self, ANYONE, AUTHORIZER, allow};
-use crate::connection_moves::owner;
-use crate::disk_faults::LOG;
-use crate::share::{UNVERIFIED, begin_transaction, end_transaction};
-use crate::{compaction, delete_records, quotas};
 
 const WAIT_MS: u64 = 100;
 
@@ -245,16 +247,6 @@ fn a_session_of_1000_partitions_takes_at_most_1_2_times_the_instructions_of_10()
     println!("{few} instructions with 10 partitions, {many} with 1,000");
     assert!(few > 1_000, "callgrind did not find the shards");
     assert!(many * 10 <= few * 12);
-}
-
-/// Tells callgrind to instrument this process from now on.
-pub fn start_counting() {
-    let pid = format!("--pid={}", std::process::id());
-    let arguments = [&pid, "--max-invoke-ms=0", "instrumentation", "on"];
-    let mut vgdb = Command::new("vgdb").args(arguments).spawn().expect("valgrind includes vgdb");
-    // Valgrind polls for commands only while the process runs.
-    while vgdb.try_wait().expect("vgdb is a child").is_none() {}
-    assert!(vgdb.wait().is_ok_and(|status| status.success()));
 }
 
 #[test]

@@ -6,9 +6,8 @@ use std::sync::Arc;
 use metadata::records::{Record, Resource};
 use protocol::BrokerId;
 use sim::rig::Rig;
+use sim::rig::numbered::{code, produce_number};
 use sim::rig::records::{broker, config, partition, partition_in, uuid};
-
-use crate::maintenance::{code, produce_number};
 
 const NOT_LEADER: i16 = 6;
 

@@ -28,13 +28,12 @@ use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
+use sim::rig::delete_records;
+use sim::rig::disk_budget::time_until;
+use sim::rig::numbered::produce;
 use sim::rig::records::{broker, partition, partition_in, uuid};
+use sim::rig::topic::offsets_from;
 use storage::Disk;
-
-use crate::delete_records;
-use crate::disk_budget::time_until;
-use crate::disk_faults::offsets_from;
-use crate::maintenance::produce;
 
 const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 
@@ -595,7 +594,7 @@ fn a_replica_moved_to_a_log_dir_that_has_just_failed_is_offline() {
         rig.run_jobs();
         if has_moved(&rig) {
             arrivals_count += 1;
-            assert_eq!(crate::disk_faults::fetch(&mut rig, 0, 1 << 20), "56:");
+            assert_eq!(sim::rig::topic::fetch(&mut rig, 0, 1 << 20), "56:");
         }
     }
     assert!(arrivals_count > 0);

@@ -9,12 +9,11 @@ use protocol::enums::{AclOperation, ResourceType};
 use protocol::{BrokerEpoch, BrokerId, ErrorCode, Uuid};
 use sim::assemble::Shape;
 use sim::rig::Rig;
+use sim::rig::acls::{ANYONE, allow};
+use sim::rig::callgrind::start_counting;
 use sim::rig::clients::PLAIN;
+use sim::rig::quotas::{quota, record};
 use sim::rig::records::{broker, config, partition_in, uuid};
-
-use crate::acls::{ANYONE, allow};
-use crate::idle_fetches::start_counting;
-use crate::quotas::{quota, record};
 
 /// In a debug build, where resolving a topic's configs takes 300,000.
 const INSTRUCTIONS_PER_TOPIC_MAX: u64 = 10_000;

@@ -13,10 +13,9 @@ use protocol::client::offset_for_leader_epoch::{
 use sim::assemble::Shape;
 use sim::faults::Kind;
 use sim::rig::Rig;
+use sim::rig::numbered::{code, produce};
 use sim::rig::records::{broker, partition, partition_in, uuid};
-
-use crate::disk_faults::fetch_from;
-use crate::maintenance::{code, produce};
+use sim::rig::topic::fetch_from;
 
 /// Returns the error code for `t-0` once the response has come.
 type Pending = Box<dyn Fn(&mut Rig) -> Option<i16>>;

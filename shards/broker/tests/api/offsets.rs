@@ -96,12 +96,12 @@ fn list_offsets_by_timestamp_ignores_the_records_below_the_log_start() {
                 times.push(1 + rng.below(20) as i64);
                 batch.append(Timestamp(times[times.len() - 1]), None, None, []);
             }
-            let mut request = crate::quotas::record(0);
+            let mut request = sim::rig::quotas::record(0);
             request.topic_data[0].partition_data[0].records = Some(batch.finish().into());
             assert_eq!(rig.request(9, &request).responses[0].partition_responses[0].error_code, 0);
         }
         for start in 0..=times.len() {
-            rig.request(2, &crate::delete_records::request("t", &[(0, start as i64)]));
+            rig.request(2, &sim::rig::delete_records::request("t", &[(0, start as i64)]));
             let largest = times[start..].iter().copied().max().unwrap_or(0);
             for (query, least) in [(-3, largest), (15, 15)] {
                 let expected = (start..times.len()).find(|offset| times[*offset] >= least);

@@ -7,12 +7,11 @@ use metadata::records::Record;
 use protocol::Uuid;
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
+use sim::rig::numbered::{code, produce};
 use sim::rig::records::{partition, uuid};
+use sim::rig::topic::{fetch_from, with_topic};
 use storage::Disk;
 use storage::meta_properties::MetaProperties;
-
-use crate::disk_faults::{fetch_from, with_topic};
-use crate::maintenance::{code, produce};
 
 const IN_THE_WAY: &str = "partition directory still belongs to a deleted topic";
 

@@ -4,10 +4,10 @@ use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
 use sim::assemble::Shape;
 use sim::faults::Kind;
 use sim::rig::Rig;
+use sim::rig::pairs::{outcome_of, produce, produce_at};
 use sim::rig::records::partition_in;
+use sim::rig::topic::{LOG, fetch, with_topic};
 use storage::Disk;
-
-use crate::disk_faults::{LOG, fetch, outcome_of, produce, produce_at, with_topic};
 
 const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 

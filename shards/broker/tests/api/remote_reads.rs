@@ -5,62 +5,28 @@ use broker::messages::event::Event;
 use broker::messages::ids::CoreId;
 use broker::messages::mesh::Mesh;
 use metadata::records::{Record, Resource};
+use protocol::ApiKey;
 use protocol::client::api_versions::{ApiVersion, ApiVersionsResponse};
 use protocol::client::create_topics::{CreatableTopicResult, CreateTopicsResponse};
 use protocol::client::fetch::{
     FetchPartition, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData,
 };
-use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use protocol::client::write_txn_markers::{
-    WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
-};
 use protocol::records::{BatchBuilder, Batches};
-use protocol::{ApiKey, Offset, ProducerEpoch, ProducerId, Uuid};
 use sim::disk::Crash;
 use sim::offset_checker::list_offsets;
 use sim::queue::WALL_BEGIN;
 use sim::rig::Rig;
 use sim::rig::clients::encode;
+use sim::rig::delete_records;
 use sim::rig::records::{broker, config, partition_in, uuid};
+use sim::rig::tiering::{SETTINGS, listed, set, starts, tier};
+use sim::rig::topic::fetch_from;
+use sim::rig::transactions::{end_transaction, produce_in_transaction};
 use storage::remote::records::{Change, SegmentRecord};
 use storage::store::{IndexKind, StoreError};
 use storage::{Disk, snapshot};
 
-use crate::delete_records;
-use crate::disk_faults::{self, fetch_from};
-
-pub const SETTINGS: [(&str, &str); 9] = [
-    ("remote.log.storage.system.enable", "true"),
-    (
-        "remote.log.storage.manager.class.name",
-        "org.apache.kafka.server.log.remote.storage.LocalTieredStorage",
-    ),
-    ("rsm.config.dir", "/remote"),
-    ("remote.log.metadata.manager.listener.name", "PLAIN"),
-    ("rlmm.config.remote.log.metadata.topic.num.partitions", "1"),
-    ("remote.log.manager.task.interval.ms", "100"),
-    ("log.retention.check.interval.ms", "100"),
-    ("log.initial.task.delay.ms", "100"),
-    ("transaction.partition.verification.enable", "false"),
-];
 const EPOCHS: &str = "t-0/leader-epoch-checkpoint";
-
-pub fn set(rig: &mut Rig, configs: &[(&str, &str)]) {
-    rig.apply(&Vec::from_iter(configs.iter().map(|(key, value)| config(Resource::topic("t"), key, value))));
-}
-
-/// Enables tiered storage for `t`, with two small batches per segment. Only the active segment stays local.
-pub fn tier(rig: &mut Rig) {
-    rig.topic("__remote_log_metadata", 9, 1);
-    set(
-        rig,
-        &[
-            ("internal.segment.bytes", "160"),
-            ("remote.storage.enable", "true"),
-            ("local.retention.bytes", "1"),
-        ],
-    );
-}
 
 fn empty(partitions: i32) -> Rig {
     let mut rig = Rig::shards(&SETTINGS);
@@ -80,17 +46,6 @@ fn offloaded(partitions: i32) -> Rig {
     rig.pass(2_000);
     assert_eq!(starts(&mut rig), (0, 6));
     rig
-}
-
-/// The error code and offset that ListOffsets returns.
-fn listed(rig: &mut Rig, timestamp: i64) -> (i16, i64) {
-    let row = rig.request_and_wait(11, &list_offsets("t", 0, timestamp)).topics[0].partitions[0];
-    (row.error_code, row.offset)
-}
-
-/// The log start offset and the local log start offset.
-pub fn starts(rig: &mut Rig) -> (i64, i64) {
-    (listed(rig, -2).1, listed(rig, -4).1)
 }
 
 /// For each partition its error, or its batches' offsets and its aborted transactions as `producer@first`.
@@ -120,23 +75,6 @@ fn of_partitions(offsets: &[i64], max_bytes: i32) -> FetchRequest<'static> {
     let row = |(partition, offset): (i32, &i64)| FetchPartition { partition, fetch_offset: *offset, ..first };
     request.topics[0].partitions = (0..).zip(offsets).map(row).collect();
     request
-}
-
-pub fn produce_in_transaction(rig: &mut Rig, producer: i64) {
-    let batch = BatchBuilder::new(Offset(0)).producer(ProducerId(producer), ProducerEpoch(0), 0);
-    let mut batch = batch.transactional(true);
-    batch.append(rig.now().wall, None, Some(b"value"), []);
-    let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.finish().into()) }];
-    let topic_data = vec![TopicProduceData { name: "t".into(), topic_id: Uuid::ZERO, partition_data }];
-    let request =
-        ProduceRequest { transactional_id: Some("x".into()), acks: 1, timeout_ms: 1000, topic_data };
-    assert_eq!(rig.request_and_wait(9, &request).responses[0].partition_responses[0].error_code, 0);
-}
-
-pub fn end_transaction(rig: &mut Rig, producer_id: i64, transaction_result: bool) {
-    let topics = vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes: vec![0] }];
-    let markers = vec![WritableTxnMarker { producer_id, transaction_result, topics, ..Default::default() }];
-    rig.request_and_wait(1, &WriteTxnMarkersRequest { markers });
 }
 
 fn produce(rig: &mut Rig, count: usize) {
@@ -662,9 +600,9 @@ fn the_log_start_is_checkpointed_before_uncopied_segments_below_it_are_deleted()
 
 /// Sends a batch of two records of an idempotent producer. Returns `code@offset`.
 fn produce_sequence(rig: &mut Rig, sequence: i32) -> String {
-    let sent = disk_faults::produce(rig, -1, sequence);
+    let sent = sim::rig::pairs::produce(rig, -1, sequence);
     rig.pass(3_000);
-    disk_faults::outcomes_of(rig, &[sent])
+    sim::rig::pairs::outcomes_of(rig, &[sent])
 }
 
 /// A restarted broker that has these batches only remotely, at the offsets 0, 22, 44 and so on.
@@ -710,14 +648,14 @@ fn local_retention_keeps_a_followers_hole_that_hides_a_transaction_marker() {
         rig.apply(&[broker(2, false), partition_in(9, 1, 0, &[1, 2], &[1, 2], 2)]);
         set(&mut rig, &[("min.insync.replicas", "2")]);
         rig.pass(6_000);
-        rig.disk().rot(&rig.path(disk_faults::LOG), |bytes| bytes[position] ^= 1);
+        rig.disk().rot(&rig.path(sim::rig::topic::LOG), |bytes| bytes[position] ^= 1);
         rig.write("t-0/00000000000000000002.snapshot", b"");
         rig.write("recovery-point-offset-checkpoint", b"");
         rig.restart();
         set(&mut rig, &[("local.retention.bytes", "1")]);
         rig.pass(2_000);
         assert_eq!(
-            (rig.lines("found corrupt batches"), rig.read(disk_faults::LOG).is_some()),
+            (rig.lines("found corrupt batches"), rig.read(sim::rig::topic::LOG).is_some()),
             (1, is_marker)
         );
     }

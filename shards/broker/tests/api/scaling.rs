@@ -5,10 +5,9 @@ use protocol::BrokerId;
 use protocol::client::fetch::FetchRequest;
 use sim::assemble::Shape;
 use sim::rig::clients::{ConnRef, PLAIN, encode};
+use sim::rig::quotas::{produce, quota, record};
+use sim::rig::topic::fetch_from;
 use sim::rig::{Rig, records};
-
-use crate::disk_faults::fetch_from;
-use crate::quotas::{produce, quota, record};
 
 const SHARDS: u16 = 32;
 

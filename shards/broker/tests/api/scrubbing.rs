@@ -6,9 +6,8 @@ use sim::assemble::Shape;
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
 use sim::rig::records::uuid;
-
-use crate::disk_faults::{LOG, fetch_from, with_topic};
-use crate::remote_reads::{SETTINGS, set, tier};
+use sim::rig::tiering::{SETTINGS, set, tier};
+use sim::rig::topic::{LOG, fetch_from, with_topic};
 
 const RATE: &str = "corelog.scrub.bytes.per.second";
 const EVERY_SECOND: (&str, &str) = ("corelog.scrub.interval.ms", "1000");

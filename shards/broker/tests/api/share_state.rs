@@ -412,8 +412,8 @@ fn the_persister_logs_the_failure_after_its_last_retry() {
 
 #[test]
 fn every_share_group_state_api_requires_cluster_action() {
-    let mut rig = Rig::shards(&[crate::acls::AUTHORIZER]);
-    crate::acls::publish(&mut rig, &crate::denied::May::NotCluster.acls());
+    let mut rig = Rig::shards(&[sim::rig::acls::AUTHORIZER]);
+    sim::rig::acls::publish(&mut rig, &crate::denied::May::NotCluster.acls());
     rig.topic("t", TOPIC, 1);
     rig.topic("__share_group_state", STATE, 1);
     let codes = [initialize(&mut rig, 0, 1, 0), write(&mut rig, (1, 0), (0, 0), &[]), delete(&mut rig, 0)];

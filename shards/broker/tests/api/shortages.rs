@@ -3,9 +3,9 @@
 use metadata::records::{Record, Resource};
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
+use sim::rig::pairs::{outcomes_of, produce};
 use sim::rig::records::{broker, config, partition, partition_in, uuid};
-
-use crate::disk_faults::{LOG, outcomes_of, produce, with_topic};
+use sim::rig::topic::{LOG, with_topic};
 
 /// The responses to batches of two records each.
 fn send(rig: &mut Rig, acks: i16, sequences: &[i32]) -> String {

@@ -7,9 +7,8 @@ use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use sim::assemble::Shape;
 use sim::faults::Kind;
 use sim::rig::Rig;
+use sim::rig::numbered::{code, produce};
 use sim::rig::records::uuid;
-
-use crate::maintenance::{code, produce};
 
 const LOG: &str = "t-0/00000000000000000000.log";
 const MARKER: &str = ".kafka_cleanshutdown";

@@ -5,12 +5,11 @@ use metadata::topics::PartitionChange;
 use protocol::PartitionIndex;
 use sim::faults::Kind;
 use sim::rig::Rig;
+use sim::rig::numbered::{code, produce, produce_number};
 use sim::rig::records::{partition, uuid};
 use storage::Disk;
 use storage::jobs::dir::{rename_partition, write_partition_metadata};
 use storage::names::{DirKind, DirName};
-
-use crate::maintenance::{code, produce, produce_number};
 
 /// Three partitions with a record each, closed cleanly.
 fn closed() -> Rig {

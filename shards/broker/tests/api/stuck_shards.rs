@@ -9,11 +9,10 @@ use protocol::client::produce::ProduceResponse;
 use protocol::{ErrorCode, PartitionIndex};
 use sim::rig::Rig;
 use sim::rig::clients::{PLAIN, Sent};
+use sim::rig::quotas::record;
 use sim::rig::records::{broker, partition_in, uuid};
-
-use crate::connection_moves::{fetch, node, owner, send};
-use crate::disk_faults::fetch_from;
-use crate::quotas::record;
+use sim::rig::spread::{fetch, node, owner, send};
+use sim::rig::topic::fetch_from;
 
 const NOT_LEADER: i16 = ErrorCode::NotLeaderOrFollower as i16;
 

@@ -8,13 +8,12 @@ use sim::assemble::Shape;
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
 use sim::rig::clients::PLAIN;
+use sim::rig::compaction::{offsets, put};
+use sim::rig::delete_records;
+use sim::rig::quotas::record;
 use sim::rig::records::{config, uuid};
-
-use crate::compaction::{offsets, put};
-use crate::connection_moves::report;
-use crate::delete_records;
-use crate::disk_faults::{LOG, fetch, fetch_from, with_topic};
-use crate::quotas::record;
+use sim::rig::reports::report;
+use sim::rig::topic::{LOG, fetch, fetch_from, with_topic};
 
 const ALL: i32 = 1 << 20;
 /// The default bound for each shard.

@@ -13,12 +13,11 @@ use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::faults::Kind;
 use sim::rig::Rig;
+use sim::rig::delete_records;
+use sim::rig::topic::{fetch_from, offsets_from};
 use storage::Disk;
 use storage::remote::records::{Change, METADATA_TOPIC, SegmentRecord};
 use storage::store::StoreError;
-
-use crate::delete_records;
-use crate::disk_faults::{fetch_from, offsets_from};
 
 /// Several intervals of both the remote tasks and local retention.
 const ROUNDS_MS: u64 = 4_000;

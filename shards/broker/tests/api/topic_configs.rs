@@ -8,10 +8,9 @@ use protocol::compress::{Codec, Compression};
 use protocol::records::{BatchBuilder, BatchView};
 use protocol::{Offset, Timestamp};
 use sim::rig::Rig;
+use sim::rig::compaction::{offsets, put};
+use sim::rig::numbered::{Produced, code, produce};
 use sim::rig::records::{config, partition};
-
-use crate::compaction::{offsets, put};
-use crate::maintenance::{Produced, code, produce};
 
 /// How a config is tested.
 enum Shown {

@@ -8,9 +8,8 @@ use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::faults::Kind;
 use sim::rig::Rig;
-
-use crate::delete_records;
-use crate::disk_faults::offsets_from;
+use sim::rig::delete_records;
+use sim::rig::topic::offsets_from;
 
 fn request(key: &'static str, value: &str) -> CreateTopicsRequest<'static> {
     let configs = vec![CreatableTopicConfig { name: key.into(), value: Some(value.to_owned().into()) }];

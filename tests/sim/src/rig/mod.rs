@@ -7,12 +7,27 @@
 //! - [`Rig::shards`] has no quorum: the test acts as the controller (`controller`).
 //! - [`Rig::quorum`] runs only the quorum: the test acts for the shards.
 //! - [`Rig::on`] runs a whole node on an existing disk.
+//!
+//! The modules have the steps that several test files share.
 
+pub mod acls;
+pub mod callgrind;
 pub mod clients;
+pub mod compaction;
 pub mod controller;
+pub mod delete_records;
+pub mod disk_budget;
 pub mod files;
+pub mod numbered;
+pub mod pairs;
 pub mod peers;
+pub mod quotas;
 pub mod records;
+pub mod reports;
+pub mod spread;
+pub mod tiering;
+pub mod topic;
+pub mod transactions;
 
 use broker::messages::event::Event;
 use broker::node::identity::LogDirError;

@@ -6,9 +6,9 @@ use protocol::client::api_versions::{ApiVersion, ApiVersionsResponse};
 use protocol::client::fetch::{FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData};
 use sim::rig::clients::{decode, encode};
 use sim::rig::records::{broker, partition_in};
+use sim::rig::topic::LOG;
 
 use super::*;
-use crate::disk_faults::LOG;
 
 /// Batches of ten records, corrupt except for the first and the last. Also returns the intact log.
 fn corrupted(count: usize) -> (Rig, Vec<u8>) {

@@ -1,7 +1,7 @@
 //! Which records a ShareFetch acquires from the log, and which fetch gets them.
 
 use super::*;
-use crate::disk_faults::LOG;
+use sim::rig::topic::LOG;
 
 #[test]
 fn share_fetch_starves_none_of_many_cold_partitions() {

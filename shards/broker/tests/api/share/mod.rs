@@ -14,27 +14,22 @@ mod window;
 
 use broker::messages::ids::ListenerId;
 use metadata::records::{Resource, ResourceKind};
+use protocol::Offset;
 use protocol::client::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use protocol::client::initialize_share_group_state::{self as initialize, InitializeShareGroupStateRequest};
-use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use protocol::client::produce::ProduceRequest;
 use protocol::client::read_share_group_state::{self as read, ReadShareGroupStateRequest};
 use protocol::client::share_acknowledge::{self, ShareAcknowledgeRequest};
 use protocol::client::share_fetch::{self, ShareFetchRequest, ShareFetchResponse};
-use protocol::client::write_txn_markers::{
-    WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
-};
 use protocol::records::{BatchBuilder, Batches};
-use protocol::{Offset, ProducerEpoch, ProducerId, Uuid};
 use sim::rig::Rig;
 use sim::rig::clients::{ConnRef, Sent};
 use sim::rig::records::{config, feature, uuid};
+use sim::rig::transactions::{UNVERIFIED, begin_transaction, end_transaction, produce_with};
 
 const TOPIC: u8 = 1;
 const STATE: u8 = 2;
 const PARTITIONS_COUNT: i32 = 4;
-
-/// Lets a test write transactions without their coordinator.
-pub const UNVERIFIED: (&str, &str) = ("transaction.partition.verification.enable", "false");
 
 const GAP: i8 = 0;
 const ACCEPT: i8 = 1;
@@ -91,39 +86,10 @@ fn produce(rig: &mut Rig, partition: i32, count: usize) {
     produce_with(rig, partition, BatchBuilder::new(Offset(0)), count, 5);
 }
 
-/// The record at index `i` of the batch has the key `ki`.
-fn produce_with(rig: &mut Rig, index: i32, mut batch: BatchBuilder, count: usize, value_size: usize) {
-    for number in 0..count {
-        batch.append(
-            rig.now().wall,
-            Some(format!("k{number}").as_bytes()),
-            Some(&vec![b'v'; value_size]),
-            [],
-        );
-    }
-    let partition_data = vec![PartitionProduceData { index, records: Some(batch.finish().into()) }];
-    let topic_data = vec![TopicProduceData { name: "t".into(), topic_id: Uuid::ZERO, partition_data }];
-    let request =
-        ProduceRequest { transactional_id: Some("x".into()), acks: 1, timeout_ms: 1000, topic_data };
-    assert_eq!(rig.request_and_wait(9, &request).responses[0].partition_responses[0].error_code, 0);
-}
-
 fn delete_records(rig: &mut Rig, offset: i64) {
     let partitions = vec![DeleteRecordsPartition { partition_index: 0, offset }];
     let topics = vec![DeleteRecordsTopic { name: "t".into(), partitions }];
     rig.request_and_wait(2, &DeleteRecordsRequest { topics, timeout_ms: 1_000 });
-}
-
-/// Appends three transactional records to partition 0.
-pub fn begin_transaction(rig: &mut Rig, producer: i64) {
-    let batch = BatchBuilder::new(Offset(0)).producer(ProducerId(producer), ProducerEpoch(0), 0);
-    produce_with(rig, 0, batch.transactional(true), 3, 5);
-}
-
-pub fn end_transaction(rig: &mut Rig, producer_id: i64, transaction_result: bool) {
-    let topics = vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes: vec![0] }];
-    let markers = vec![WritableTxnMarker { producer_id, transaction_result, topics, ..Default::default() }];
-    rig.request_and_wait(1, &WriteTxnMarkersRequest { markers });
 }
 
 /// A member of `g` with a connection of its own.

@@ -4,7 +4,8 @@ use storage::Disk;
 use storage::store::StoreError;
 
 use super::*;
-use crate::remote_reads::{SETTINGS, end_transaction, produce_in_transaction, set, starts, tier};
+use sim::rig::tiering::{SETTINGS, set, starts, tier};
+use sim::rig::transactions::{end_transaction, produce_in_transaction};
 
 /// Offsets 0 to 6, of which only the last is local. The transaction at 1 is aborted at 4, and the one at 2 is
 /// committed at 3.

@@ -4,10 +4,10 @@ use broker::messages::ids::PartitionKey;
 use broker::report::{Cause, Report, ReportRequest};
 use protocol::client::share_fetch::ForgottenTopic;
 use protocol::enums::{AclOperation, ResourceType};
+use sim::rig::acls::{self, ANYONE, allow};
 use sim::rig::records::{broker, partition_in};
 
 use super::*;
-use crate::acls::{self, ANYONE, allow};
 
 #[test]
 fn share_fetch_and_share_acknowledge_advance_one_session_epoch_on_any_connection() {
@@ -167,7 +167,7 @@ fn a_member_needs_read_on_the_group_and_on_the_topic() {
 fn a_member_over_its_quota_gets_its_records_and_is_throttled() {
     let mut rig = started(&[]);
     (0..2).for_each(|_| produce_with(&mut rig, 0, BatchBuilder::new(Offset(0)), 20, 1_000));
-    rig.apply(&[crate::quotas::quota("consumer_byte_rate", 1000.0)]);
+    rig.apply(&[sim::rig::quotas::quota("consumer_byte_rate", 1000.0)]);
     let sent = Member::new(&mut rig, "a").send(&mut rig, &[]);
     let response = response(&mut rig, sent);
     assert_eq!((show(&response), response.throttle_time_ms > 0), ("0-19".to_owned(), true));
