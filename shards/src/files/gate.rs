@@ -10,6 +10,7 @@
 //! - write-back promises nothing: only a sync makes data durable.
 
 mod queue;
+mod spacing;
 #[cfg(test)]
 mod tests;
 mod window;
@@ -40,6 +41,8 @@ pub const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const WRITES_COUNT_MAX: usize = 16;
 /// A sync leaves the gate if no piece has ended for this long.
 const STALL_MS: i64 = 1_000;
+/// The longest sleep of the gate's thread. Files age meanwhile.
+const SLEEP_MS_MAX: i64 = 1_000;
 
 type Reader = Box<dyn FnOnce(Permit) + Send>;
 type Change = Box<dyn FnOnce(&mut State, Mono) + Send>;
@@ -57,6 +60,8 @@ pub struct Gate {
 struct State {
     queue: Queue<OpenFile, Reader>,
     written_at: Mono,
+    /// When the gate's thread wakes by itself.
+    wakes_at: Mono,
 }
 
 /// A read's part of the window, until it is dropped.
@@ -154,7 +159,12 @@ impl Gate {
         let mut in_flight = VecDeque::new();
         while Arc::strong_count(&self) > 1 {
             let may_start = in_flight.len() < WRITES_COUNT_MAX;
-            let piece = may_start.then(|| self.update(|state, now| state.queue.next_write(now))).flatten();
+            let (piece, wakes_at) = self.update(|state, now| {
+                let piece = may_start.then(|| state.queue.next_write(now)).flatten();
+                let spaced_until = state.queue.spaced_until(now).unwrap_or(Mono::NEVER);
+                state.wakes_at = spaced_until.min(now.after_ms(SLEEP_MS_MAX));
+                (piece, state.wakes_at)
+            });
             if let Some(Piece { file, range, ticket }) = piece {
                 match file.start_write_back(range) {
                     Some(started) => in_flight.push_back((ticket, started)),
@@ -163,8 +173,7 @@ impl Gate {
             } else if let Some((ticket, started)) = in_flight.pop_front() {
                 self.end_write(ticket, started.wait(&log));
             } else {
-                // Files age meanwhile.
-                std::thread::park_timeout(Duration::from_secs(1));
+                std::thread::park_timeout(wakes_at.since(clock::mono()));
             }
         }
     }
@@ -210,12 +219,13 @@ impl Gate {
         std::iter::from_fn(|| self.changes.pop()).for_each(|change| change(&mut state, now));
         let result = change(&mut state, now);
         let admitted = Vec::from_iter(std::iter::from_fn(|| state.queue.next_read(now)));
-        let may_write = state.queue.write_size(now).is_some();
+        let wakes_writer = state.queue.write_size(now).is_some()
+            || state.queue.spaced_until(now).is_some_and(|at| at < state.wakes_at);
         if let Some(budget) = self.budget.get() {
-            budget.set_load(state.queue.load());
+            budget.set_load(state.queue.load(now));
         }
         drop(state);
-        self.writer.get().filter(|_| may_write).into_iter().for_each(Thread::unpark);
+        self.writer.get().filter(|_| wakes_writer).into_iter().for_each(Thread::unpark);
         for (reader, ticket) in admitted {
             reader(Permit { gate: Arc::clone(self), ticket, is_sample: false });
         }

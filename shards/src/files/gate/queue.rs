@@ -4,6 +4,10 @@
 //! seconds, if nothing else waits, so that the kernel's flusher finds little. Files take turns, and so do
 //! writes and reads, each with a run that is long enough for a disk that seeks.
 //!
+//! A small backlog is *spaced*: one piece passes at a time, at even intervals (`spacing.rs`). Once it grows,
+//! or the device falls behind those intervals, it passes at the window's rate. So does a file that a sync
+//! waits for.
+//!
 //! This module reads no clock and performs no I/O. Invariants:
 //! - a file is in `ready` exactly while some of it is due, and is kept open only that long;
 //! - the last page of a file is never due, so write-back makes no append wait for a stable page;
@@ -16,6 +20,7 @@ use std::sync::{Arc, Weak};
 use broker::node::disk_budget::DeviceLoad;
 use protocol::{Map, Mono};
 
+use super::spacing::Spacing;
 use super::window::{Direction, Ticket, Window};
 
 /// Write-back ends at a multiple of this, and so of every page size.
@@ -25,7 +30,9 @@ const FILE_RUN_BYTES: u64 = 16 << 20;
 const DIRECTION_RUN_BYTES: u64 = 4 << 20;
 /// While a sync waits, write-back has this many runs for each one of reads.
 const AWAITED_RUNS_COUNT: u64 = 8;
-/// Until a backlog has lasted this long, one chunk passes at a time. A volume with saved capacity looks fast,
+/// A backlog is small while the ready files have at most this much due on average.
+const SMALL_FILE_BYTES_MAX: u64 = 2 * CHUNK_BYTES;
+/// Until the next piece is this late, one chunk passes at a time. A volume with saved capacity looks fast,
 /// and a window that has grown meanwhile would be a long queue once that is spent.
 const BEHIND_MS: i64 = 30;
 const AGE_MS: i64 = 10_000;
@@ -44,10 +51,13 @@ pub struct Queue<F, R> {
     files: Map<FileKey, Dirty<F>>,
     /// The first has its turn. Those that a sync waits for come first, by `awaited_by`.
     ready: VecDeque<FileKey>,
-    ready_since: Mono,
+    /// Its time advances only with spaced pieces, so a backlog that is behind stays so until it ends.
+    spacing: Spacing,
     /// Every file once, with the time from which all of it may become due.
     aging: VecDeque<(Mono, FileKey)>,
     backlog_bytes: u64,
+    /// The backlog, and what is not due yet.
+    dirty_bytes: u64,
     file_run_bytes: u64,
     reads: VecDeque<(u64, R)>,
     reads_bytes: u64,
@@ -83,9 +93,10 @@ impl<F, R> Default for Queue<F, R> {
             window: Window::default(),
             files: Map::default(),
             ready: VecDeque::new(),
-            ready_since: Mono(0),
+            spacing: Spacing::default(),
             aging: VecDeque::new(),
             backlog_bytes: 0,
+            dirty_bytes: 0,
             file_run_bytes: 0,
             reads: VecDeque::new(),
             reads_bytes: 0,
@@ -107,12 +118,13 @@ impl<F, R> Queue<F, R> {
                 kept: None,
                 from: start,
                 due_end: start,
-                end,
+                end: start,
                 awaited_end: 0,
                 awaited_by: 0,
             }
         });
         self.backlog_bytes -= dirty.due_end - dirty.from;
+        self.dirty_bytes -= dirty.end - dirty.from;
         dirty.file = Arc::downgrade(file);
         dirty.kept.iter_mut().for_each(|kept| kept.clone_from(file));
         dirty.from = dirty.from.min(start);
@@ -120,6 +132,8 @@ impl<F, R> Queue<F, R> {
         dirty.awaited_end = dirty.awaited_end.min(end);
         dirty.end = end;
         self.backlog_bytes += dirty.due_end - dirty.from;
+        self.dirty_bytes += dirty.end - dirty.from;
+        self.spacing.on_appended(end - start);
         self.make_due(now, key, end - end % CHUNK_BYTES);
     }
 
@@ -152,7 +166,8 @@ impl<F, R> Queue<F, R> {
 
     pub fn next_read(&mut self, now: Mono) -> Option<(R, Ticket)> {
         let size = self.reads.front()?.0;
-        let is_contested = !self.ready.is_empty() && !self.window.is_write_overdue(now);
+        let has_write = !self.ready.is_empty() && self.spaced_until(now).is_none();
+        let is_contested = has_write && !self.window.is_write_overdue(now);
         self.may_begin(now, Direction::Read, size, is_contested).then(|| {
             self.reads_bytes -= size;
             (self.reads.pop_front().expect("it is the front").1, self.begin(now, Direction::Read, size))
@@ -162,11 +177,10 @@ impl<F, R> Queue<F, R> {
     /// The size of the piece that may be written back now.
     pub fn write_size(&self, now: Mono) -> Option<u64> {
         let dirty = &self.files[self.ready.front()?];
-        let is_behind = self.ready_since.after_ms(BEHIND_MS) <= now || self.window.is_queue_foreign();
-        let size_max = if is_behind || dirty.is_awaited() {
+        let size_max = if self.is_behind(now) || dirty.is_awaited() {
             // The device works on two pieces while the third is on its way.
             self.window.write_size_max(now, 3)
-        } else if self.window.has_write() {
+        } else if self.window.has_write() || self.spaced_until(now).is_some() {
             return None;
         } else {
             self.window.write_size_max(now, 1).min(CHUNK_BYTES)
@@ -175,9 +189,18 @@ impl<F, R> Queue<F, R> {
         self.may_begin(now, Direction::Write, size, !self.reads.is_empty()).then_some(size)
     }
 
+    /// The time of the next piece, if it waits for that.
+    pub fn spaced_until(&self, now: Mono) -> Option<Mono> {
+        Some(self.spacing.next_at).filter(|at| now < *at && self.is_spaced(now))
+    }
+
     pub fn next_write(&mut self, now: Mono) -> Option<Piece<F>> {
+        self.spacing.measure(now);
         self.age(now);
         let size = self.write_size(now)?;
+        if self.is_spaced(now) {
+            self.spacing.on_piece(size, self.dirty_bytes);
+        }
         let dirty = self.files.get_mut(&self.ready[0]).expect("a ready file is known");
         let file = dirty.kept.clone().expect("a ready file is kept open");
         let range = dirty.from..dirty.from + size;
@@ -185,6 +208,7 @@ impl<F, R> Queue<F, R> {
         let was_awaited = dirty.is_awaited();
         dirty.from = range.end;
         self.backlog_bytes -= size;
+        self.dirty_bytes -= size;
         self.file_run_bytes += size;
         if dirty.from == dirty.due_end {
             dirty.kept = None;
@@ -197,16 +221,32 @@ impl<F, R> Queue<F, R> {
         Some(Piece { file, range, ticket: self.begin(now, Direction::Write, size) })
     }
 
-    pub fn load(&self) -> DeviceLoad {
+    pub fn load(&self, now: Mono) -> DeviceLoad {
         let rate = self.window.rate().max(1);
         let slack_bytes = self.window.bytes() + SLACK_BYTES_MAX.min(rate / 10);
-        let excess_bytes = self.backlog_bytes.saturating_sub(slack_bytes);
+        // A spaced backlog leaves the device idle.
+        let excess_bytes =
+            if self.is_spaced(now) { 0 } else { self.backlog_bytes.saturating_sub(slack_bytes) };
         DeviceLoad {
             rate: self.window.own_rate.clamp(rate, 6 * rate),
             write_bytes: self.backlog_bytes,
             read_bytes: self.reads_bytes,
             wait_ms: excess_bytes * 1_000 / rate,
         }
+    }
+
+    fn is_spaced(&self, now: Mono) -> bool {
+        self.ready.front().is_some_and(|key| !self.files[key].is_awaited())
+            && self.is_small()
+            && !self.is_behind(now)
+    }
+
+    fn is_small(&self) -> bool {
+        self.backlog_bytes <= self.ready.len() as u64 * SMALL_FILE_BYTES_MAX
+    }
+
+    fn is_behind(&self, now: Mono) -> bool {
+        self.spacing.next_at.after_ms(BEHIND_MS) <= now || self.window.is_queue_foreign()
     }
 
     /// A file that has been closed meanwhile is left to its sync, or to the kernel.
@@ -217,12 +257,15 @@ impl<F, R> Queue<F, R> {
             let Some(file) = dirty.file.upgrade() else { return };
             dirty.kept = Some(file);
             if self.ready.is_empty() {
-                self.ready_since = now;
+                self.spacing.next_at = self.spacing.next_at.max(now);
             }
             self.ready.push_back(key);
         }
         self.backlog_bytes += due_end - dirty.due_end;
         dirty.due_end = due_end;
+        if !self.is_small() {
+            self.spacing.next_at = self.spacing.next_at.min(now);
+        }
     }
 
     fn age(&mut self, now: Mono) {
@@ -237,8 +280,8 @@ impl<F, R> Queue<F, R> {
             }
             if self.files[&key].kept.is_some() {
                 self.aging.push_back((now.after_ms(AGE_MS), key));
-            } else {
-                self.files.remove(&key);
+            } else if let Some(dirty) = self.files.remove(&key) {
+                self.dirty_bytes -= dirty.end - dirty.from;
             }
         }
     }

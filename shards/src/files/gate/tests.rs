@@ -51,19 +51,34 @@ struct Bench {
     /// Requests in the device, with their sizes. Those of the other writer have no ticket.
     in_flight: VecDeque<(Mono, Option<Ticket>, u64, Option<u64>)>,
     files: Vec<(Arc<u64>, u64)>,
-    /// Producers append this many MB/s, to four files.
+    /// Producers append this many MB/s, evenly to the first files.
     produce_mb: u64,
+    produced_files_count: u64,
     produced_bytes: u64,
     /// The position of each consumer, and its reads that are not complete.
     consumers: Vec<(u64, u64)>,
     /// When a rebuild takes its next step.
     copy_at: Option<Mono>,
+    /// When each piece of write-back began, and its size.
+    writes: Vec<(Mono, u64)>,
+    /// The longest wait that the gate has asked of background work.
+    wait_ms_max: u64,
 }
 
 impl Bench {
     fn new(model: Model) -> Self {
         let files = Vec::from_iter((0..5).map(|id| (Arc::new(id), 0)));
-        Self { model, files, now: Mono(1000 * MS), ..Self::default() }
+        Self { model, files, produced_files_count: 4, now: Mono(1000 * MS), ..Self::default() }
+    }
+
+    /// Producers have filled this many files at the same rate for some seconds.
+    fn steady(model: Model, files_count: u64, produce_mb: u64) -> Self {
+        let files = Vec::from_iter((0..files_count).map(|id| (Arc::new(id), 0)));
+        let mut bench = Self { files, produced_files_count: files_count, produce_mb, ..Self::new(model) };
+        bench.run(8_000);
+        bench.writes.clear();
+        bench.wait_ms_max = 0;
+        bench
     }
 
     fn append(&mut self, index: usize, size: u64) {
@@ -106,17 +121,18 @@ impl Bench {
                 self.submit(99, 0, MIB, None, None);
             }
             self.produced_bytes += self.produce_mb * TICK_NS / 1000;
-            while self.produced_bytes >= 4 * GRAIN_BYTES {
-                self.produced_bytes -= 4 * GRAIN_BYTES;
-                (0..4).for_each(|index| self.append(index, GRAIN_BYTES));
+            while self.produced_bytes >= self.produced_files_count * GRAIN_BYTES {
+                self.produced_bytes -= self.produced_files_count * GRAIN_BYTES;
+                (0..self.produced_files_count).for_each(|index| self.append(index as usize, GRAIN_BYTES));
             }
+            self.wait_ms_max = self.wait_ms_max.max(self.queue.load(self.now).wait_ms);
             for (reader, (_, pending_count)) in self.consumers.iter_mut().enumerate().filter(|it| it.1.1 == 0)
             {
                 *pending_count = 4;
                 (0..4).for_each(|_| self.queue.push_read(PIECE_BYTES_MIN, reader as u64));
             }
             if self.copy_at.is_some_and(|at| at <= self.now) {
-                self.copy_at = Some(self.now.after_ms(self.queue.load().wait_ms.min(1000) as i64));
+                self.copy_at = Some(self.now.after_ms(self.queue.load(self.now).wait_ms.min(1000) as i64));
                 self.append(4, PIECE_BYTES_MIN);
                 outcome.copied_mb += PIECE_BYTES_MIN;
             }
@@ -127,6 +143,7 @@ impl Bench {
                     self.submit(100 + reader, position, PIECE_BYTES_MIN, Some(ticket), Some(reader));
                 } else if let Some(piece) = self.queue.next_write(self.now) {
                     let size = piece.range.end - piece.range.start;
+                    self.writes.push((self.now, size));
                     self.submit(*piece.file, piece.range.start, size, Some(piece.ticket), None);
                 } else {
                     break;
@@ -194,7 +211,11 @@ fn a_rebuild_gets_the_capacity_that_producers_leave() {
             outcome.copied_mb >= (model.rate_mb - produce_mb) * percent_min / 100,
             "{outcome:?} on {model:?}"
         );
-        assert!(bench.queue.load().write_bytes <= 64 * MIB, "{:?} on {model:?}", bench.queue.load());
+        assert!(
+            bench.queue.load(bench.now).write_bytes <= 64 * MIB,
+            "{:?} on {model:?}",
+            bench.queue.load(bench.now)
+        );
     }
 }
 
@@ -210,6 +231,59 @@ fn a_rebuild_keeps_a_share_beside_another_writer() {
 fn a_fast_device_that_keeps_up_takes_about_one_piece_for_a_mebibyte() {
     let outcome = Bench { produce_mb: 100, ..Bench::new(FAST) }.settled();
     assert!(outcome.written_mb >= 99 && outcome.pieces_count <= 6 * 105, "{outcome:?}");
+}
+
+#[test]
+fn evenly_filled_files_are_written_back_at_even_intervals() {
+    // With 100 files at 4 MB/s, none has a full mebibyte after ten seconds.
+    for (model, files_count, produce_mb) in [(FAST, 12, 4), (FAST, 12, 16), (CAPPED, 100, 30), (FAST, 100, 4)]
+    {
+        let mut bench = Bench::steady(model, files_count, produce_mb);
+        bench.run(25_000);
+        let bytes_in_100_ms = |index: usize| {
+            let end = bench.writes[index].0.after_ms(100);
+            bench.writes[index..].iter().take_while(|(began, _)| *began < end).map(|(_, size)| size).sum()
+        };
+        let most: u64 = (0..bench.writes.len()).map(bytes_in_100_ms).max().expect("there are writes");
+        let allowed = MIB + 3 * produce_mb * MB / 10;
+        assert!(most <= allowed, "{most} bytes in 100 ms with {files_count} files at {produce_mb} MB/s");
+        assert!(bench.queue.load(bench.now).write_bytes <= files_count * MIB);
+        assert_eq!(bench.wait_ms_max, 0, "background work waits with {files_count} files");
+    }
+}
+
+/// Twelve files have just become due together.
+fn with_full_mebibytes() -> Bench {
+    let mut bench = Bench::steady(FAST, 12, 4);
+    while bench.queue.load(bench.now).write_bytes < 6 * MIB {
+        bench.run(1);
+    }
+    bench.run(50);
+    assert!(bench.queue.load(bench.now).write_bytes >= 6 * MIB, "the files wait for their turns");
+    bench
+}
+
+#[test]
+fn a_growing_backlog_is_written_back_at_the_rate_of_the_device() {
+    let mut bench = with_full_mebibytes();
+    bench.produce_mb = 2 * FAST.rate_mb;
+    bench.run(100);
+    let outcome = bench.run(500);
+    assert!(outcome.written_mb >= FAST.rate_mb * 92 / 100, "{outcome:?}");
+    assert!(bench.wait_ms_max > 0);
+}
+
+#[test]
+fn a_sync_and_a_read_do_not_wait_for_the_spacing() {
+    let mut bench = with_full_mebibytes();
+    bench.consumers = vec![(0, 0); 8];
+    assert!(bench.run(100).read_mb >= FAST.rate_mb * 80 / 100);
+
+    let mut bench = with_full_mebibytes();
+    bench.produce_mb = 0;
+    bench.queue.expedite(bench.now, None);
+    bench.run(15);
+    assert_eq!(bench.queue.load(bench.now).write_bytes, 0);
 }
 
 #[test]
@@ -236,7 +310,11 @@ fn the_window_opens_beside_another_writer_and_closes_after_it() {
         assert!(outcome.written_mb + outcome.read_mb >= 50, "{outcome:?}");
         assert_eq!(bench.queue.window.is_queue_foreign(), consumers_count == 0);
         // The share of catch-ups is of the whole device.
-        assert!((110..=150).contains(&(bench.queue.load().rate / MB)), "{:?}", bench.queue.load());
+        assert!(
+            (110..=150).contains(&(bench.queue.load(bench.now).rate / MB)),
+            "{:?}",
+            bench.queue.load(bench.now)
+        );
         bench.model = CAPPED;
         bench.run(7000);
         let outcome = bench.run(2000);
@@ -252,7 +330,7 @@ fn a_hung_write_back_delays_reads_for_a_second_and_background_work_for_longer() 
     bench.queue.push_read(PIECE_BYTES_MIN, 0);
     assert!(bench.queue.next_read(bench.now.after_ms(999)).is_none());
     let (_, ticket) = bench.queue.next_read(bench.now.after_ms(1000)).unwrap();
-    assert!(bench.queue.load().wait_ms > 1000);
+    assert!(bench.queue.load(bench.now).wait_ms > 1000);
     // The disk returns after an hour.
     bench.now = bench.now.after_ms(3_600_000);
     [hung.ticket, ticket].into_iter().for_each(|ticket| bench.queue.window.end(bench.now, ticket, true));
@@ -261,10 +339,16 @@ fn a_hung_write_back_delays_reads_for_a_second_and_background_work_for_longer() 
     assert!(outcome.written_mb >= 115 && outcome.queue_p99_ms <= 8, "{outcome:?}");
 }
 
-/// Passes all that may pass at once, and returns the file and the range in KiB of each run.
+/// Passes the backlog, and returns the file and the range in KiB of each run.
 fn drain(bench: &mut Bench) -> Vec<(u64, u64, u64)> {
     let mut runs = Vec::<(u64, u64, u64)>::new();
-    while let Some(piece) = bench.queue.next_write(bench.now) {
+    let next = |bench: &mut Bench| {
+        bench.queue.next_write(bench.now).or_else(|| {
+            bench.now = bench.queue.spaced_until(bench.now)?;
+            bench.queue.next_write(bench.now)
+        })
+    };
+    while let Some(piece) = next(bench) {
         bench.queue.window.end(bench.now, piece.ticket, false);
         match runs.last_mut() {
             Some(last) if (last.0, last.2) == (*piece.file, piece.range.start >> 10) => {
@@ -273,12 +357,12 @@ fn drain(bench: &mut Bench) -> Vec<(u64, u64, u64)> {
             _ => runs.push((*piece.file, piece.range.start >> 10, piece.range.end >> 10)),
         }
     }
-    assert_eq!(bench.queue.load().write_bytes, 0);
+    assert_eq!(bench.queue.load(bench.now).write_bytes, 0);
     runs
 }
 
 #[test]
-fn full_mebibytes_pass_at_once_and_the_rest_after_ten_seconds_without_its_last_page() {
+fn full_mebibytes_are_due_at_once_and_the_rest_after_ten_seconds_without_its_last_page() {
     let mut bench = Bench::new(FAST);
     bench.append(0, MIB + 200_000);
     bench.append(1, 70_000);
