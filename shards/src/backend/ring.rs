@@ -189,6 +189,11 @@ const BELL: u64 = u64::MAX - 1;
 const INLINE_WRITE: u64 = u64::MAX - 2;
 const PAYLOAD_MASK: u64 = (1 << KIND_SHIFT) - 1;
 
+/// With fewer completions, the kernel has most likely posted all that it had.
+const BURST_COUNT_MIN: usize = 10;
+/// Gives a turn about as many events as epoll does.
+const BURST_ENTERS_MAX: usize = 25;
+
 impl Ring {
     /// Checks that this process can create a ring with all required features.
     pub fn probe() -> Result<(), RingUnavailable> {
@@ -291,6 +296,19 @@ impl Ring {
                 }
                 _ => ready.extend(self.complete_slot((data & PAYLOAD_MASK) as u32, result)),
             }
+        }
+    }
+
+    /// Linux posts about 20 completions for each `io_uring_enter`. The schedule must learn of all ready
+    /// connections before it chooses, or a light client waits behind those that were ready before it.
+    #[cold]
+    fn reap_burst(&mut self, ready: &mut Vec<Ready>) {
+        for _ in 0..BURST_ENTERS_MAX {
+            // The next turn reports an error that lasts.
+            if !self.ring.submission().taskrun() || self.enter_once(Wait::No).is_err() {
+                return;
+            }
+            self.reap(ready);
         }
     }
 
@@ -531,6 +549,9 @@ impl Backend for Ring {
         }
         ready.append(&mut self.early);
         self.reap(ready);
+        if ready.len() >= BURST_COUNT_MIN {
+            self.reap_burst(ready);
+        }
         if self.has_reserved_results() {
             let mut completed = Vec::new();
             self.finished.take(&mut completed);
@@ -568,9 +589,12 @@ mod tests {
     /// Creates a ring that watches one end of a socket pair and has returned its first event. `None` without
     /// io_uring.
     fn watching() -> Option<(Ring, UnixStream, UnixStream)> {
+        watching_with(RingSize { submissions: 8, completions: 16 })
+    }
+
+    fn watching_with(size: RingSize) -> Option<(Ring, UnixStream, UnixStream)> {
         Ring::probe().inspect_err(|_| skips::lacks_io_uring()).ok()?;
         let bell = Arc::new(Bell::new().expect("a descriptor"));
-        let size = RingSize { submissions: 8, completions: 16 };
         let reserve = Reserve {
             pools: FilePools::new(&[], 1).expect("a thread"),
             takes_all: false,
@@ -596,6 +620,23 @@ mod tests {
         ring.enter(Wait::Until(Mono::NEVER), &mut ready).expect("the ring works");
         assert!(matches!(ready[..], [Ready::Socket(KEY, Readiness { readable: true, .. })]));
         assert!(!ring.peek());
+    }
+
+    #[test]
+    fn one_enter_returns_all_sockets_of_a_burst() {
+        let size = RingSize { submissions: 256, completions: 4096 };
+        let Some((mut ring, _here, _there)) = watching_with(size) else { return };
+        let mut pairs = Vec::from_iter((0..150).map(|_| UnixStream::pair().expect("two descriptors")));
+        for (key, (here, _)) in (0..).zip(&pairs) {
+            ring.watch(WatchKey(key), here.as_fd()).expect("the watch is registered");
+        }
+        while ring.has_unsubmitted() || ring.peek() {
+            ring.enter(Wait::No, &mut Vec::new()).expect("the ring works");
+        }
+        pairs.iter_mut().for_each(|(_, there)| there.write_all(b"x").expect("the send buffer has space"));
+        let mut ready = Vec::new();
+        ring.enter(Wait::Until(Mono::NEVER), &mut ready).expect("the ring works");
+        assert_eq!(ready.len(), pairs.len());
     }
 
     #[test]
