@@ -41,9 +41,13 @@ struct Pool {
 /// A pool of at least this many threads has more for appends. An append may wait for its file's lock, so the
 /// small ones get at least as many.
 const DIVIDED_COUNT_MIN: usize = 4;
+/// For the other operations of a divided pool. A cold read holds its thread, and a fetch of a mebibyte has
+/// five pieces: one that waits for a thread costs a second trip to the disk. This is two fetches, and two
+/// more operations.
+const OTHERS_COUNT_MIN: usize = 12;
 
 impl FilePools {
-    /// Starts a pool of `count` threads for each distinct device, or one if no device is named.
+    /// Starts a pool of at least `count` threads for each distinct device, or one if no device is named.
     pub fn new(devices: &[u64], count: usize) -> io::Result<Arc<Self>> {
         let start_appends = || {
             let small = start_threads("append", DIVIDED_COUNT_MIN.max(count / 2))?;
@@ -51,7 +55,8 @@ impl FilePools {
         };
         let start = |device| {
             let appends = (count >= DIVIDED_COUNT_MIN).then(start_appends).transpose()?;
-            Ok((device, Pool { all: start_threads("file", count)?, appends }))
+            let others_count = if appends.is_some() { count.max(OTHERS_COUNT_MIN) } else { count };
+            Ok((device, Pool { all: start_threads("file", others_count)?, appends }))
         };
         Ok(Arc::new(Self(disk::distinct_devices(devices).into_iter().map(start).collect::<io::Result<_>>()?)))
     }
@@ -140,6 +145,7 @@ mod tests {
 
     use super::*;
     use crate::backend::Bell;
+    use crate::buffers::{Budget, Buffers};
     use crate::files::disk::RealDisk;
     use crate::files::volume::Volume;
 
@@ -174,6 +180,33 @@ mod tests {
         assert!(free.any() && !stuck.any());
         drop(hang);
         std::fs::remove_dir_all(&top).unwrap();
+    }
+
+    #[test]
+    fn two_default_fetches_have_all_their_pieces_in_flight_beside_a_sync() {
+        let pools = FilePools::new(&[], crate::Tuning::default().file_threads).unwrap();
+        let start = |op: FileOp, finished: &Arc<Finished>| {
+            let file = FileHandle::new("/dev/null".into());
+            let fd = file.get(&RealDisk::default()).unwrap().raw_fd().unwrap();
+            pools.start(FileTask::new(Token::NONE, file, fd, op), Arc::clone(finished));
+        };
+        let bell = Arc::new(Bell::new().unwrap());
+        let reads = finished(&Arc::new(Bell::new().unwrap()));
+        let sync = finished(&bell);
+        // A thread that has read blocks when it delivers the result.
+        let _hang = reads.queued();
+        bell.begin_sleep();
+        let mut buffers = Buffers::new(Budget::new(u64::MAX));
+        for _ in 0..2 * (1_u32 << 20).div_ceil(broker::api::fetch::cold::PIECE_SIZE) {
+            let buffer = buffers.take(1);
+            start(
+                FileOp::Read { buffer, position: 0, len: 1, is_cached: false, is_hinted: false, conn: None },
+                &reads,
+            );
+        }
+        start(FileOp::Sync, &sync);
+        sys::wait::poll_readable(&[bell.event()], &mut Vec::new(), 20_000).unwrap();
+        assert!(sync.any());
     }
 
     #[test]
