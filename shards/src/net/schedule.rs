@@ -96,7 +96,7 @@ pub struct Account {
     /// Its last request was that of a light client.
     pub is_light: bool,
     credit_ns: i64,
-    /// The start of the last turn in which it was queued or served.
+    /// The start of the last turn in which it was queued or served; `NEVER` if its pause earns nothing.
     active_at: Mono,
     /// Its cost since it last became quiet and sent a request.
     recent_ns: u64,
@@ -224,6 +224,13 @@ impl Account {
     /// For a connection that has moved: each core has a virtual time of its own.
     pub fn moved(self) -> Self {
         Self { finish: [0; 2], ..self }
+    }
+
+    /// A client that has closed its connection is busy, however long it has paused. Thousands may close
+    /// together, and a light client that did not fit among them would wait for them all.
+    pub fn on_hung_up(&mut self) {
+        self.credit_ns = self.credit_ns.min(0);
+        self.active_at = Mono::NEVER;
     }
 
     /// Takes a long pass that was spent on this connection from its credit, so that its estimate can rise. An

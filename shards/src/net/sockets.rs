@@ -284,7 +284,10 @@ impl Sockets {
         if change.readable {
             self.timing.on_readable(conn);
         }
-        conn.input.hung_up |= change.hung_up;
+        if change.hung_up {
+            conn.input.hung_up = true;
+            conn.account.on_hung_up();
+        }
         conn.writable |= change.writable;
         if change.ended && backend.watch(key, conn.transport.socket.as_fd()).is_err() {
             // The next read reports the socket's state.

@@ -156,6 +156,37 @@ fn first_request_has_waited_for_its_core_but_not_to_be_accepted() {
 }
 
 #[test]
+fn light_client_goes_before_connections_that_close_together() {
+    let (mut sockets, mut backend, ids, _others) = connected(300);
+    backend.frame_size = 100;
+    let readable = Readiness { readable: true, ..Readiness::default() };
+    let turn = |sockets: &mut Sockets, backend: &mut Endless, now: Mono, changes: &[(ConnId, Readiness)]| {
+        let mut events = Vec::new();
+        sockets.schedule.on_turn(now);
+        changes.iter().for_each(|(id, change)| sockets.changed(WatchKey(id.0), *change, backend));
+        sockets.read(now, backend, &mut events);
+        events
+    };
+    // Each connection sends one request, and then pauses.
+    for (id, fd) in &ids {
+        backend.arrived.insert(*fd, 104);
+        sockets.set_reading(*id, true);
+    }
+    turn(&mut sockets, &mut backend, Mono(1), &Vec::from_iter(ids.iter().map(|(id, _)| (*id, readable))));
+    while sockets.has_work(true) {
+        turn(&mut sockets, &mut backend, Mono(1), &[]);
+    }
+
+    let ((light, light_fd), closing) = ids.split_last().expect("there are some");
+    backend.arrived.insert(*light_fd, 208);
+    let closed = Readiness { hung_up: true, ..readable };
+    let changes = Vec::from_iter(closing.iter().map(|(id, _)| (*id, closed)).chain([(*light, readable)]));
+    let events = turn(&mut sockets, &mut backend, Mono(1).after_ms(10_000), &changes);
+    assert!(events.iter().any(|event| matches!(event, Event::Frame { conn, .. } if conn == light)));
+    assert!(sockets.has_work(true), "the others are read in later turns");
+}
+
+#[test]
 fn backlog_that_waits_for_its_turn_is_reported_only_when_it_changes() {
     let (mut sockets, mut backend, ids, _others) = connected(100);
     let response = Bytes::from(vec![0; 1 << 20]);
