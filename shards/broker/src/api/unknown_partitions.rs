@@ -2,7 +2,7 @@
 //!
 //! A new log accepts any first sequence. If it stored the producer's next batch, every retry of the rejected
 //! one would be out of order (KAFKA-15591). So the partition's owner learns of the rejection when the
-//! partition appears, and awaits the retry (`partitions/rejections.rs`).
+//! partition appears, and awaits the retry (`partitions/table/rejections.rs`).
 
 use std::collections::VecDeque;
 
