@@ -8,9 +8,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use bytes::BytesMut;
 use metadata::access::QuotaEntity;
 use metadata::config::java;
 use metadata::image::QuotaMap;
@@ -22,41 +20,29 @@ use protocol::client::describe_client_quotas::{
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
 
-use super::{Cx, Outcome};
-use crate::messages::job::JobQueue;
+use super::read_only::{Output, ReadCx};
+use crate::messages::read_only::ReadOnlyError;
 
-pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let Ok(request) = DescribeClientQuotasRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::MALFORMED;
-    };
+pub fn serve(cx: &ReadCx<'_>, out: &mut Output<'_>, body: &[u8]) -> Result<(), ReadOnlyError> {
+    let request = DescribeClientQuotasRequest::decode(&mut Reader::new(body), cx.version)?;
     if !cx.client.allows_cluster(cx.node, AclOperation::DescribeConfigs) {
-        let error_code = ErrorCode::ClusterAuthorizationFailed.code();
-        return cx.respond(DescribeClientQuotasResponse {
-            error_code,
-            error_message: None,
-            entries: None,
-            ..Default::default()
-        });
+        return out.respond(cx, rejection(ErrorCode::ClusterAuthorizationFailed, None));
     }
     let filter = match Filter::new(&request) {
         Ok(filter) => filter,
-        Err((code, message)) => return reject(cx, code, message),
+        Err((code, message)) => return out.respond(cx, rejection(code, Some(message))),
     };
-    let image = Arc::clone(&cx.node.image);
-    let throttle_time_ms = cx.client.throttle_ms();
-    // The scan runs in a job because thousands of users may each have a quota.
-    cx.respond_from_job(JobQueue::Compute, move |_, out, version| {
-        let mut found = Vec::from_iter(image.quotas.iter().filter(|(entity, _)| filter.is_candidate(entity)));
-        let buckets = buckets_for(found.len());
-        found.retain(|(entity, _)| filter.matches(entity));
-        found.sort_by_cached_key(|(entity, _)| hash(entity) as usize % buckets);
-        let entries = found.into_iter().map(|(entity, quotas)| EntryData {
-            entity: entity.parts().iter().map(of_part).collect(),
-            values: values(quotas),
-        });
-        let entries = Some(entries.collect());
-        DescribeClientQuotasResponse { throttle_time_ms, entries, ..Default::default() }.encode(out, version)
-    })
+    let quotas = &cx.node.image.quotas;
+    out.charge(quotas.len())?;
+    let mut found = Vec::from_iter(quotas.iter().filter(|(entity, _)| filter.is_candidate(entity)));
+    let buckets = buckets_for(found.len());
+    found.retain(|(entity, _)| filter.matches(entity));
+    found.sort_by_cached_key(|(entity, _)| hash(entity) as usize % buckets);
+    let entries = found.into_iter().map(|(entity, quotas)| EntryData {
+        entity: entity.parts().iter().map(of_part).collect(),
+        values: values(quotas),
+    });
+    out.respond(cx, DescribeClientQuotasResponse { entries: Some(entries.collect()), ..Default::default() })
 }
 
 fn values(quotas: &QuotaMap) -> Vec<ValueData<'_>> {
@@ -86,14 +72,14 @@ fn of_part((kind, name): &(String, Option<String>)) -> EntityData<'_> {
     EntityData { entity_type: Cow::Borrowed(kind), entity_name: name.as_deref().map(Cow::Borrowed) }
 }
 
-fn reject(cx: &mut Cx<'_>, code: ErrorCode, message: String) -> Outcome {
-    let error_message = Some(Cow::Owned(message));
-    cx.respond(DescribeClientQuotasResponse {
+fn rejection(code: ErrorCode, message: Option<String>) -> DescribeClientQuotasResponse<'static> {
+    let error_message = message.map(Cow::Owned);
+    DescribeClientQuotasResponse {
         error_code: code.code(),
         error_message,
         entries: None,
         ..Default::default()
-    })
+    }
 }
 
 /// How a filter component matches an entity's name.

@@ -101,7 +101,7 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     AlterPartitionReassignments:           Controller,                                   Controller;
     ListPartitionReassignments:            Controller,                                   Controller;
     OffsetDelete:                          Shard(offsets::delete),                      Unsupported;
-    DescribeClientQuotas:                  Shard(describe_client_quotas::start),         Unsupported;
+    DescribeClientQuotas:                  ReadOnly(describe_client_quotas::serve),      Unsupported;
     AlterClientQuotas:                     Controller,                                   Controller;
     DescribeUserScramCredentials:          ReadOnly(describe_user_scram_credentials::serve), Node(describe_user_scram_credentials::reject);
     AlterUserScramCredentials:             Controller,                                   Controller;

@@ -3,9 +3,8 @@
 use metadata::records::{Record, Resource};
 use protocol::ErrorCode;
 use sim::rig::Rig;
+use sim::rig::numbered::{code, produce};
 use sim::rig::records::{config, partition, uuid};
-
-use crate::maintenance::{code, produce};
 
 /// More topics than a delta resolves at once.
 const TOPICS_COUNT: u8 = 100;

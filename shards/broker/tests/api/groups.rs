@@ -24,10 +24,10 @@ use sim::assemble::Shape;
 use sim::faults::Kind;
 use sim::rig::Rig;
 use sim::rig::clients::{PLAIN, Sent};
+use sim::rig::groups::{OFFSETS, commit, committed, lead, send_offset_fetch};
 use sim::rig::records::{config, feature, partition, partition_in, uuid};
 
-/// The ids of `__consumer_offsets` and of the topic that the groups consume.
-const OFFSETS: u8 = 1;
+/// The id of the topic that the groups consume.
 const TOPIC: u8 = 2;
 
 /// Two shards, and two partitions of `__consumer_offsets`.
@@ -39,66 +39,11 @@ fn two_cores() -> Rig {
     rig
 }
 
-/// Commits offsets of `t` without group membership.
-pub fn commit(rig: &mut Rig, group: &str, offsets: &[i64]) -> Sent<OffsetCommitResponse<'static>> {
-    let partition = |(index, offset): (i32, &i64)| OffsetCommitRequestPartition {
-        partition_index: index,
-        committed_offset: *offset,
-        committed_leader_epoch: -1,
-        committed_metadata: Some("".into()),
-    };
-    let request = OffsetCommitRequest {
-        group_id: group.to_owned().into(),
-        generation_id_or_member_epoch: -1,
-        topics: vec![OffsetCommitRequestTopic {
-            name: "t".into(),
-            partitions: (0..).zip(offsets).map(partition).collect(),
-            ..Default::default()
-        }],
-        ..Default::default()
-    };
-    rig.send(9, &request)
-}
-
 /// The error code of each partition, or `-` while the request is pending.
 fn codes(rig: &mut Rig, sent: Sent<OffsetCommitResponse<'static>>) -> String {
     let Some(response) = rig.take_response(sent) else { return "-".to_owned() };
     let rows = response.topics.iter().flat_map(|topic| &topic.partitions);
     rows.map(|row| format!("{}:{}", row.partition_index, row.error_code)).collect::<Vec<_>>().join(" ")
-}
-
-pub fn send_offset_fetch(rig: &mut Rig, groups: &[&str]) -> Sent<OffsetFetchResponse<'static>> {
-    let group = |name: &&str| OffsetFetchRequestGroup {
-        group_id: (*name).to_owned().into(),
-        topics: Some(vec![OffsetFetchRequestTopics {
-            name: "t".into(),
-            partition_indexes: vec![0, 1],
-            ..Default::default()
-        }]),
-        ..Default::default()
-    };
-    let request = OffsetFetchRequest { groups: groups.iter().map(group).collect(), ..Default::default() };
-    rig.send(9, &request)
-}
-
-/// The groups' committed offsets for the first two partitions, or the error.
-pub fn committed(rig: &mut Rig, groups: &[&str]) -> String {
-    let sent = send_offset_fetch(rig, groups);
-    let Some(response) = rig.take_response(sent) else { return "-".to_owned() };
-    let text = response.groups.iter().map(|group| match group.error_code {
-        0 => {
-            let rows = group.topics.iter().flat_map(|topic| &topic.partitions);
-            let offsets = rows.map(|row| row.committed_offset.to_string()).collect::<Vec<_>>().join(",");
-            format!("{}={offsets}", group.group_id)
-        }
-        code => format!("{}:{code}", group.group_id),
-    });
-    text.collect::<Vec<_>>().join(" ")
-}
-
-/// Changes the leader of `__consumer_offsets`.
-pub fn lead(rig: &mut Rig, leader: i32, epoch: i32) {
-    rig.apply(&[0, 1].map(|index| partition_in(epoch, OFFSETS, index, &[1, 2], &[leader], leader)));
 }
 
 #[test]

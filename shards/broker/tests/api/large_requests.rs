@@ -10,9 +10,8 @@ use protocol::client::offset_commit::OffsetCommitResponse;
 use sim::faults::Kind;
 use sim::rig::Rig;
 use sim::rig::clients::Sent;
+use sim::rig::groups::{commit, committed, lead, send_offset_fetch};
 use sim::rig::records::{broker, config, partition, uuid};
-
-use crate::groups::{commit, committed, lead, send_offset_fetch};
 
 /// More than a request may have inline, and enough for a response that is sent from its own buffer.
 const PARTITIONS_COUNT: usize = 4_000;

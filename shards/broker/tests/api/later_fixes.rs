@@ -6,9 +6,8 @@ use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, L
 use protocol::client::metadata::{MetadataRequest, MetadataRequestTopic};
 use protocol::enums::{AclOperation, ResourceType};
 use sim::rig::Rig;
+use sim::rig::acls::{ANYONE, AUTHORIZER, CLUSTER, allow, publish};
 use sim::rig::records::{broker, config};
-
-use crate::acls::{ANYONE, AUTHORIZER, CLUSTER, allow, publish};
 
 /// librdkafka drops the brokers that a response does not list, and cannot recover from having none.
 #[test]

@@ -18,6 +18,7 @@ pub mod controller;
 pub mod delete_records;
 pub mod disk_budget;
 pub mod files;
+pub mod groups;
 pub mod numbered;
 pub mod pairs;
 pub mod peers;
