@@ -494,8 +494,8 @@ mod tests {
                             for number in sent..sent + burst(round) {
                                 others().for_each(|to| assert!(end.send(CoreId(to), numbered(number))));
                             }
-                            sent = sent + burst(round);
-                            round = round + 1;
+                            sent += burst(round);
+                            round += 1;
                         }
                         end.move_on();
                         end.ring_with(wake);

@@ -149,8 +149,8 @@ fn is_like(globs: &[Glob], text: &str) -> bool {
             star = Some((g, t));
             g += 1;
         } else if globs.get(g).is_some_and(|glob| [Glob::AnyOne, Glob::Literal(text[t])].contains(glob)) {
-            g = g + 1;
-            t = t + 1;
+            g += 1;
+            t += 1;
         } else if let Some((at, from)) = star {
             // Backtrack: the last star takes one more byte.
             star = Some((at, from + 1));

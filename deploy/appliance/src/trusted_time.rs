@@ -131,7 +131,7 @@ impl TrustedTime {
         let lead = self.clock_origin - self.origin;
         let was_held = std::mem::take(&mut self.is_held);
         if lead.abs() <= TOLERANCE {
-            self.origin = self.origin + lead.clamp(-drift_max, drift_max);
+            self.origin += lead.clamp(-drift_max, drift_max);
             self.held = 0;
             was_held.then_some(Change::Resolved)
         } else if self.held >= self.held_max && !self.is_server_ahead() {

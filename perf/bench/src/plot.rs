@@ -104,7 +104,7 @@ pub fn svg(title: &str, across: Across, scale: Scale, series: &[Series]) -> Stri
         let width = 38.0 + 7.0 * name.chars().count() as f64;
         if legend_x > LEFT && legend_x + width > WIDTH {
             legend_x = LEFT;
-            legend_y = legend_y + 16.0;
+            legend_y += 16.0;
         }
         let _ = write!(body, r#"<path d="{path}M{legend_x} {}h18" {stroke}/>"#, legend_y - 4.0);
         let _ = write!(body, r#"<text x="{}" y="{legend_y}">{}</text>"#, legend_x + 24.0, escape(&name));

@@ -80,8 +80,8 @@ impl<'s, 'p> RecordStream<'s, 'p> {
         {
             let Record { timestamp_delta, offset_delta, size, .. } = record;
             let has_key = record.key.is_some();
-            self.left = self.left - 1;
-            self.position = self.position + size;
+            self.left -= 1;
+            self.position += size;
             return Ok(Some(PartialRecord { timestamp_delta, offset_delta, has_key }));
         }
         self.next_across_chunks()

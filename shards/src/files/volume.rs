@@ -54,7 +54,7 @@ pub struct Volume {
 impl Volume {
     /// Examines the open log dir `dir`.
     pub fn of(dir: &Path, open: &fs::File) -> io::Result<Self> {
-        let kind = rustix::fs::fstatfs(&open).map_or(0, |stat| stat.f_type as u32);
+        let kind = rustix::fs::fstatfs(open).map_or(0, |stat| stat.f_type as u32);
         let device = open.metadata()?.dev();
         let number = format!("/sys/dev/block/{}:{}", libc::major(device), libc::minor(device));
         Ok(Self::new(dir, device, kind).on_device(Path::new(&number)))

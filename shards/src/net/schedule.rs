@@ -481,8 +481,8 @@ impl Schedule {
         let frames_count = work.frames_count as u64;
         let usual_ns = fixed_ns + frames_count * FRAME_NS;
         let frames_ns = frames_count * account.frame_ns;
-        self.fixed_ns = self.fixed_ns + fixed_ns;
-        self.frames_ns = self.frames_ns + frames_ns;
+        self.fixed_ns += fixed_ns;
+        self.frames_ns += frames_ns;
         if grant.direction == Direction::Receive && work.moved + work.frames_count > 0 {
             account.has_waited = frames_count == 0;
         }

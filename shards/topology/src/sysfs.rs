@@ -66,7 +66,7 @@ pub fn slowness(root: &Path, cpus: &[usize]) -> Slowness {
         let mut fastest = speeds.first().map_or(0, |(speed, _)| *speed);
         for (speed, cpu) in speeds {
             if u64::from(speed) * 100 < u64::from(fastest) * SAME_KIND_PERCENT_MIN {
-                kind = kind + 1;
+                kind += 1;
                 fastest = speed;
             }
             if kind > 0 {

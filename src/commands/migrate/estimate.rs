@@ -24,8 +24,8 @@ pub fn estimate(growths: &[Growth], steps: &Steps) -> Option<Records> {
         let sums = topics.entry(&growth.partition.0).or_default();
         sums.0 += growth.count();
         if let Some(bytes) = growth.bytes {
-            sums.1 = sums.1 + growth.count();
-            sums.2 = sums.2 + bytes as f64;
+            sums.1 += growth.count();
+            sums.2 += bytes as f64;
         }
     }
     // Sums over all offsets, and over those of the polled topics.
@@ -39,13 +39,13 @@ pub fn estimate(growths: &[Growth], steps: &Steps) -> Option<Records> {
         let of_steps = || steps?.iter().copied().reduce(|sum, it| (sum.0 + it.0, sum.1 + it.1));
         let mean = (offsets > 0.0).then(|| bytes / offsets);
         let Some(mean) = mean.or_else(|| of_steps().map(|sum| sum.1 as f64 / sum.0 as f64)) else { continue };
-        count = count + weight;
-        stored = stored + weight * mean;
+        count += weight;
+        stored += weight * mean;
         if let Some(steps) = steps {
             let (low, high) = header_bytes(mean, steps);
-            polled = polled + weight;
-            least = least + weight * low;
-            most = most + weight * high;
+            polled += weight;
+            least += weight * low;
+            most += weight * high;
         }
     }
     let (least, most) = if polled > 0.0 { (least / polled, most / polled) } else { (0.0, HEADER as f64) };

@@ -343,7 +343,7 @@ fn sample(cluster: &mut Cluster, growths: &[Growth]) -> Option<Records> {
                 record.headers.into_iter().flatten().map(|it| it.key.len() + it.value.map_or(0, <[u8]>::len));
             bytes += record.value.map_or(0, <[u8]>::len) + headers.sum::<usize>();
             keys += usize::from(record.key.is_some());
-            count = count + 1;
+            count += 1;
             end = record.offset + 1;
         }
         if count == 0 {

@@ -157,7 +157,7 @@ impl<'a> SegmentLog<'a> {
             && place.last < end
         {
             ends_with_gap = place.base > floor;
-            len = len + place.size as usize;
+            len += place.size as usize;
             floor = place.last.plus(1);
         }
         let mut checker = self.checker(start);

@@ -49,7 +49,7 @@ pub async fn read(loader: &Arc<Loader>, read: &SegmentRead, start: Mark) -> Outc
         && batch.last < read.end
         && batch.size <= run.checked_len.min(*bytes_max) - len
     {
-        len = len + batch.size;
+        len += batch.size;
         next = batch.last.plus(1);
     }
     // A response keeps the whole buffer in memory, but counts only its own bytes.

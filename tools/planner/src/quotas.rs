@@ -70,8 +70,8 @@ fn shares(weights: &[(f64, usize)], replicas_count: usize, partitions_count: usi
     let mut total = weights.iter().map(|(weight, _)| weight).sum::<f64>();
     let share = |&(weight, _): &(f64, usize)| {
         let share = (count * weight / total.max(weight)).min(partitions_count as f64);
-        count = count - share;
-        total = total - weight;
+        count -= share;
+        total -= weight;
         share
     };
     weights.iter().map(share).collect()

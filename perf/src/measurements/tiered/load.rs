@@ -152,7 +152,7 @@ impl Tiered {
                     }
                     *next = place.last.0 + 1;
                     records = rest;
-                    bytes = bytes + u64::from(place.size);
+                    bytes += u64::from(place.size);
                 }
             }
             let now = clock::now();

@@ -524,7 +524,7 @@ impl Connections {
                 effects.push(Effect::Send { conn, from: sent as u32, len: (at - sent) as u32 });
             }
             sent = at;
-            size = size + len;
+            size += len;
             effects.push(Effect::SendFile { conn, file, position, len, copy });
         }
         connection.send_since(conn, sent, effects);

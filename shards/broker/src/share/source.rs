@@ -397,7 +397,7 @@ fn scan_remote(bytes: &Bytes, from: Offset, aborted: &[AbortedTransaction]) -> V
         }
         let mut batch = place_of(&header, at as u32, next);
         batch.is_aborted = batch.producer.is_some_and(|producer| aborting.contains(&producer.0));
-        at = at + header.size as usize;
+        at += header.size as usize;
         next = batch.end;
         batches.push(batch);
     }

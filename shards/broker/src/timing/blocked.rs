@@ -18,7 +18,7 @@ impl Blocked {
     /// `oldest` is the start of the connection's oldest request whose response is not sent.
     pub fn update(&mut self, now: Mono, is_blocked: bool, oldest: Mono) {
         if let Some(since) = self.since.take() {
-            self.ns = self.ns + Span::new(since, now).ns();
+            self.ns += Span::new(since, now).ns();
             self.until = now;
         }
         if is_blocked {

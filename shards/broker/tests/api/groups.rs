@@ -14,9 +14,7 @@ use protocol::client::list_groups::ListGroupsRequest;
 use protocol::client::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic, OffsetCommitResponse,
 };
-use protocol::client::offset_fetch::{
-    OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics, OffsetFetchResponse,
-};
+use protocol::client::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use protocol::client::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
 use protocol::records::Batches;
 use protocol::{ErrorCode, Uuid};

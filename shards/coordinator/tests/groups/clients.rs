@@ -169,7 +169,7 @@ impl Simulation {
     fn wait(&mut self, ms: i64) {
         self.now.mono = self.now.mono.after_ms(ms);
         self.now.wall.0 += ms;
-        self.act(|groups, world, out| _ = groups.tick(world, out));
+        self.act(|groups, world, out| groups.tick(world, out));
     }
 }
 

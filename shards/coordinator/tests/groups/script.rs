@@ -405,7 +405,7 @@ impl Host {
             let passed_ms = (next.0 - self.now.mono.0) / 1_000_000;
             self.now.mono = next;
             self.now.wall.0 += passed_ms as i64;
-            self.act(|groups, world, out| _ = groups.tick(world, out));
+            self.act(|groups, world, out| groups.tick(world, out));
             if next == end && self.groups.deadline() > end {
                 break;
             }

@@ -169,7 +169,7 @@ impl Client {
             let (head, arrived) = &mut self.response;
             let part = bytes.len().min(request.response_size as usize - *arrived);
             head.extend_from_slice(&bytes[..part.min(4 - head.len())]);
-            *arrived = *arrived + part;
+            *arrived += part;
             bytes = &bytes[part..];
             if *arrived == request.response_size as usize {
                 assert_eq!(std::mem::take(&mut self.response).0, request.sequence.to_be_bytes());

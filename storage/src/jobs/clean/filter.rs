@@ -255,7 +255,7 @@ impl Filter {
                     false => retention.decide(offset, record.key, has_value, horizon, is_mapped),
                 };
                 *slot = (offset, has_value, decision);
-                count = count + 1;
+                count += 1;
             }
             retention.keys.prefetch(group[..count].iter().filter_map(|(.., decision)| match decision {
                 Decision::IfNewest(hash) => Some(*hash),

@@ -225,7 +225,7 @@ impl Cleaning {
                     return Ok(());
                 }
             }
-            self.at = self.at + 1;
+            self.at += 1;
             self.position = 0;
         }
         if !is_full {
@@ -395,7 +395,7 @@ impl Cleaning {
                     return Ok(false);
                 }
             }
-            self.at = self.at + 1;
+            self.at += 1;
             self.position = 0;
         }
         Ok(true)
@@ -480,9 +480,9 @@ fn groups(plan: &CleanPlan, count: usize) -> VecDeque<Range<usize>> {
         match groups.back_mut().filter(|_| fits) {
             Some(group) => {
                 group.end = at + 1;
-                size = size + own.0;
-                index_bytes = index_bytes + own.1;
-                time_bytes = time_bytes + own.2;
+                size += own.0;
+                index_bytes += own.1;
+                time_bytes += own.2;
             }
             None => {
                 groups.push_back(at..at + 1);

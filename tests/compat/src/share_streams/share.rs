@@ -160,7 +160,7 @@ impl ShareGroup {
         fixture.at_coordinator(&self.name, "the member leaves", |connection| {
             is_handled(connection.call(&self.heartbeat_request(-1), 1).ok()?.error_code).then_some(())
         });
-        self.member_number = self.member_number + 1;
+        self.member_number += 1;
         self.member_epoch = 0;
         self.assigned_count = 0;
     }

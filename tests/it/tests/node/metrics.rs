@@ -48,8 +48,8 @@ fn topic_and_request_metrics_match_client_traffic() {
         connection
             .produce("counted", partition, &batch, &ProduceOptions::default())
             .expect("the produce succeeds");
-        messages = messages + count;
-        bytes = bytes + batch.len();
+        messages += count;
+        bytes += batch.len();
     }
     let mut fetched = 0;
     for partition in 0..3 {

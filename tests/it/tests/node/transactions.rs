@@ -32,7 +32,7 @@ fn no_history_has_a_violation(protocol: Protocol, runtime: &str, shards: &str) {
             node.start();
             node.wait_until_it_serves();
             born = Instant::now();
-            kills = kills + 1;
+            kills += 1;
         }
     });
     println!("{} events, {kills} kills", events.len());

@@ -156,7 +156,7 @@ fn disturb(rng: &mut Rng, partition: &mut Partition, brokers: &mut [Broker]) {
         partition.adding = vec![first.broker];
         partition.removing = vec![last.broker];
         first.in_sync = false;
-        first.size_bytes = first.size_bytes / 2;
+        first.size_bytes /= 2;
     }
     for replica in &mut partition.replicas {
         let broker = &mut brokers[replica.broker as usize];

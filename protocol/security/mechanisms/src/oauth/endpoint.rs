@@ -128,7 +128,7 @@ impl Endpoint {
                     match request.redirect(&url, &response, redirects_count) {
                         Ok(target) => {
                             url = target;
-                            redirects_count = redirects_count + 1;
+                            redirects_count += 1;
                             continue;
                         }
                         Err(why) => (

@@ -33,8 +33,8 @@ pub(super) fn read(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> bool {
             continue;
         }
         cx.waiting.cold.take(size);
-        fetch.memory.cold_size = fetch.memory.cold_size + size;
-        left = left - size;
+        fetch.memory.cold_size += size;
+        left -= size;
         has_started = true;
         let params = FetchParams { max_bytes: size as i32, watch_below: 0, ..fetch.params(index, false) };
         fetch.reopen(index as u32);

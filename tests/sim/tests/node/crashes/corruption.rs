@@ -100,7 +100,7 @@ fn change_header(
         if is_dense && follows && pair[1].base_offset() == end {
             starts.push(start);
         }
-        start = start + pair[0].total_len();
+        start += pair[0].total_len();
         is_dense = follows;
     }
     let start = starts.get(rng.below(starts.len().max(1) as u64) as usize)?;

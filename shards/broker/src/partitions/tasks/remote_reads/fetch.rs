@@ -183,7 +183,7 @@ impl RemoteFetch {
             && let Some(span) = spans.next()
         {
             following.push(partition.stored(span.segment));
-            following_bytes = following_bytes + u64::from(span.segment.size_bytes);
+            following_bytes += u64::from(span.segment.size_bytes);
             next = span.end;
         }
         self.span_end = span.end;
@@ -221,7 +221,7 @@ impl RemoteFetch {
                 return Step::Store(segment.id, StoreRequest::Aborted(partition.stored(segment)));
             }
             self.cursor = span.end;
-            self.walked_count = self.walked_count + 1;
+            self.walked_count += 1;
         }
         if log.may_hide_marker(self.params.offset..end) {
             return Step::Respond(ShardResponse::Fetch(FetchResult::error(ErrorCode::KafkaStorageError)));

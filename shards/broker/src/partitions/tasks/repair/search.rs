@@ -266,7 +266,7 @@ impl Search {
                 let is_confirmed = Header::parse(rest).is_ok_and(|after| after.base == header.last.plus(1));
                 break if is_confirmed { header.last.plus(1) } else { next.plus(1) };
             }
-            len = len + batch.len();
+            len += batch.len();
             next = header.last.plus(1);
             taken_end = header.last.plus(1);
         };
@@ -290,7 +290,7 @@ impl Search {
                 gap_end = header.base;
                 break;
             }
-            len = len + header.size as usize;
+            len += header.size as usize;
             self.next = header.last.plus(1);
             self.taken_end = header.last.plus(1);
         }
@@ -307,7 +307,7 @@ impl Search {
     fn drop_candidate(&mut self) -> Option<Bytes> {
         if self.refill == Refill::Exact {
             self.candidate.clear();
-            self.index = self.index + 1;
+            self.index += 1;
             self.next = self.offsets.start;
         }
         None
