@@ -256,6 +256,8 @@ pub struct ShardReport {
     pub fetch_session_partitions: u64,
     /// Fetch sessions evicted from the cache.
     pub fetch_session_evictions: u64,
+    /// Fetches that were served without a session for their number of partitions.
+    pub fetch_session_limit_excesses: u64,
     /// Snapshots of idle partitions that did not fit in their cache.
     pub idle_partition_drops: u64,
     /// Client instances with a telemetry subscription (KIP-714).

@@ -146,6 +146,8 @@ static ROWS: &[Metric] = table! {
     gauge("kafka.server:type=FetchSessionCache,name=NumIncrementalFetchPartitionsCached", |v, out| one(out, of_shards(v, |s| s.fetch_session_partitions)));
     /// Fetch sessions evicted from the cache.
     meter("kafka.server:type=FetchSessionCache,name=IncrementalFetchSessionEvictionsPerSec", "evictions", |v, out| one(out, of_shards(v, |s| s.fetch_session_evictions)));
+    /// Fetches served without a session because of `max.partitions.per.fetch.session`.
+    meter("kafka.server:type=FetchSessionCache,name=FetchSessionPartitionLimitExceededPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.fetch_session_limit_excesses)));
     /// Client instances known to client telemetry (KIP-714).
     attribute("kafka.server:type=client-metrics", "instance-count", |v, out| one(out, of_shards(v, |s| s.telemetry_instances)));
     /// PushTelemetry requests with an unknown subscription id.

@@ -153,6 +153,7 @@ impl Requests {
             fetch_sessions: fetch_sessions.len() as u64,
             fetch_session_partitions: fetch_sessions.partitions() as u64,
             fetch_session_evictions: fetch_sessions.evictions,
+            fetch_session_limit_excesses: fetch_sessions.limit_excesses,
             idle_partition_drops: fetch_sessions.idle.drops,
             telemetry_instances: telemetry.count() as u64,
             telemetry_unknown_subscriptions: telemetry.unknown_subscriptions,

@@ -50,6 +50,8 @@ pub struct FetchSession {
     pub pending: Option<RequestRef>,
     /// The scope of the last fetch. `None` makes the next fetch read all partitions.
     pub scope: Option<FetchScope>,
+    /// A partition was denied, or a consumer's was unknown. The session ends with that response.
+    pub is_uncacheable: bool,
     /// The indexes of the members that are awake. It may also have others, and repeat some.
     awake: Vec<u32>,
     /// The count of a consumer's idle partitions, by topic number.
@@ -181,6 +183,7 @@ impl FetchSession {
             follower_state: None,
             pending: None,
             scope: None,
+            is_uncacheable: false,
             awake: Vec::new(),
             idle_topics: BTreeMap::new(),
             released: Vec::new(),
@@ -444,6 +447,16 @@ impl FetchSession {
         let mut must_include = sent.records > 0 || sent.is_urgent || sent.error != ErrorCode::None;
         must_include |= member.hw != sent.hw.0 || member.log_start != sent.log_start.0 || member.failed;
         member.failed = sent.error != ErrorCode::None;
+        if member.failed {
+            self.is_uncacheable |= match sent.error {
+                ErrorCode::TopicAuthorizationFailed => true,
+                // A follower may learn of a partition before its leader.
+                ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId => {
+                    self.follower_state.is_none()
+                }
+                _ => false,
+            };
+        }
         member.hw = sent.hw.0;
         member.log_start = sent.log_start.0;
         if sent.records > 0 {

@@ -89,6 +89,10 @@ impl Consumer {
         assert_eq!(response.error_code, 0);
         assert!(response.responses.len() <= 1, "the topic is listed once");
         self.request.session_id = response.session_id;
+        if response.session_id == 0 && self.request.session_epoch > 0 {
+            self.request.session_epoch = 0;
+            self.named = (0..self.offsets.len() as i32).collect();
+        }
         let mut results = Vec::new();
         for row in response.responses.iter().flat_map(|topic| &topic.partitions) {
             self.seen.insert(row.partition_index, (row.log_start_offset, row.high_watermark));

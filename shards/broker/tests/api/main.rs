@@ -16,6 +16,7 @@ mod denied_groups;
 mod disk_budget;
 mod disk_faults;
 mod exactly_once;
+mod fetch_session_limits;
 mod fetch_sessions;
 mod groups;
 mod idle_cost;

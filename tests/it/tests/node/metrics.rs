@@ -165,8 +165,9 @@ fn acceptor_counts_the_time_at_its_connection_limit() {
 }
 
 /// Series missing from the recording. Kafka has them only with tiered storage, after a failure or after a
-/// ShareFetch, or Strimzi's rules omit or rename them.
-const BESIDE: [&str; 14] = [
+/// ShareFetch, or only since 4.4.1, or Strimzi's rules omit or rename them.
+const BESIDE: [&str; 15] = [
+    "kafka_server_fetchsessioncache_fetchsessionpartitionlimitexceeded",
     "kafka_server_delayedremote",
     "kafka_server_brokertopicmetrics_remote",
     "kafka_server_brokertopicmetrics_buildremote",

@@ -7,9 +7,9 @@ use protocol::client::fetch::{FetchPartitionView, FetchRequestView};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::{ErrorCode, LeaderEpoch, Map, Offset, PartitionIndex, Uuid};
 
-use super::idle_partitions;
 use super::session::Opening;
 use super::wait::{FetchEntry, FetchWait};
+use super::{admission, idle_partitions};
 use crate::api::Cx;
 use crate::messages::client::Client;
 use crate::messages::fetch_session::{FetchPosition, FetchSession, Slot, TopicRef, session_size};
@@ -95,7 +95,7 @@ fn update_session(
             fetch.session.is_incremental = true;
             cx.fetch_sessions.get(*id)
         }
-        Opening::Full => {
+        Opening::Full if admission::may_create(cx, request, count()) => {
             let sizes =
                 request.topics.iter().map(|topic| session_size(topic.topic.len(), topic.partitions.len()));
             let weight = if is_authorized_follower { usize::MAX } else { count() };
@@ -105,7 +105,7 @@ fn update_session(
                 session
             })
         }
-        Opening::Sessionless | Opening::Error(_) => None,
+        Opening::Full | Opening::Sessionless | Opening::Error(_) => None,
     }?;
     cx.client.fetch_session = fetch.session.id;
     let size_before = session.size();
@@ -128,9 +128,11 @@ fn update_session(
     if !is_authorized_follower {
         session.follower_state = None;
     }
+    let count = session.len();
     // Replacing invalid UTF-8 can make a name longer than it was in the request.
-    let is_over = (fetch.session.is_incremental && session.is_empty())
-        || (session.size() > size_before && cx.fetch_sessions.is_overfull());
+    let is_over = count == 0
+        || (session.size() > size_before && cx.fetch_sessions.is_overfull())
+        || admission::exceeds_limit(cx, count);
     // The errors of an invalid request depend on idle partitions too.
     let is_valid = request.max_bytes >= 0 && (0..=1).contains(&request.isolation_level);
     idle_partitions::begin(cx, fetch, is_valid && !is_over);

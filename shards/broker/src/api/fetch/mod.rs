@@ -14,6 +14,7 @@
 //! topic ids; 15 replica state; 16 node endpoints; 17 directory ids; 18 high watermark. A follower's fetch
 //! takes the same path, except that it is exempt from client quotas, and may be pipelined (`pipeline`).
 
+mod admission;
 pub mod check;
 pub mod cold;
 mod entries;

@@ -118,6 +118,10 @@ fn update_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
             entry.result = None;
         }
     }
+    if session.is_uncacheable {
+        cx.fetch_sessions.remove(id);
+        fetch.session.id = 0;
+    }
 }
 
 /// Charges a follower's backlog to the budgets of this broker's disks. Returns the throttle time, which only

@@ -14,9 +14,9 @@
 //! - The number of sessions is bounded. A new session evicts a stale or a smaller one, or is not created. A
 //!   follower's session counts as larger than any consumer's.
 //!
-//! Unlike Kafka, the cache also bounds the memory of a shard's sessions, since a request may name any number
-//! of partitions. A follower has one session per shard, so each follower session counts as one cache slot
-//! divided by the number of shards.
+//! Unlike Kafka, the cache also bounds the memory of a shard's sessions, since many sessions may each be at
+//! the limit of partitions (`admission`). A follower has one session per shard, so each follower session
+//! counts as one cache slot divided by the number of shards.
 //!
 //! Connections gather on the shards of busy partitions, so a shard may use the slots that others leave free.
 //! It always has its equal share, since it cannot evict their stale sessions. The node thus holds fewer than
@@ -54,6 +54,8 @@ pub struct SessionCache {
     rng: Rng,
     /// The count of evicted sessions, for the metric.
     pub evictions: u64,
+    /// The count of fetches above `max.partitions.per.fetch.session`, for the metric.
+    pub limit_excesses: u64,
     /// Until this time, follower fetches have a shortened wait (`followers`).
     pub expedited_until: Mono,
     pub idle: IdleCache,
@@ -90,6 +92,7 @@ impl SessionCache {
             core_bits,
             rng,
             evictions: 0,
+            limit_excesses: 0,
             expedited_until: Mono(0),
             idle: IdleCache::default(),
             orphaned: Vec::new(),
