@@ -749,7 +749,12 @@ fn load(options: &Options<'_>) -> io::Result<()> {
         false => Endpoint::new(&address, &Default::default())?,
     };
     let outcome = workload.run(at, seconds, &shape, &mut |_| {})?;
-    println!("{:<12}{}", workload.name(), outcome.line());
+    let kind = match workload {
+        Workload::Fetch => "",
+        Workload::Large | Workload::Small | Workload::Single if shape.idempotent => "  with idempotence",
+        _ => "  without idempotence",
+    };
+    println!("{:<12}{}{kind}", workload.name(), outcome.line());
     Ok(())
 }
 

@@ -168,6 +168,22 @@ impl Row {
         }
     }
 
+    /// Whether the measured Produces are idempotent, which lets Corelog pipeline them; `None` without any.
+    fn is_idempotent(self) -> Option<bool> {
+        match self {
+            Self::Idle | Self::Fetch | Self::Fetches | Self::Compaction => None,
+            Self::Java | Self::Transactions | Self::Saturated | Self::SaturatedExt4 | Self::SaturatedXfs => {
+                Some(true)
+            }
+            Self::Keyed | Self::Tls | Self::Syscalls | Self::Busy | Self::Shards | Self::Partitions => {
+                Some(true)
+            }
+            Self::Large | Self::Small | Self::Lz4 | Self::Zstd | Self::Cold => Some(false),
+            Self::Paced | Self::Requests | Self::Batches => Some(false),
+            Self::Ext4 | Self::Xfs | Self::Steady | Self::Librdkafka | Self::Replicated => Some(false),
+        }
+    }
+
     /// Whether Kafka's latency is published for this row.
     fn compares_latency(self) -> bool {
         self.neighbour().is_some()

@@ -178,6 +178,14 @@ pub(super) fn put_conditions(
     for (rows, machine) in grouped(results, rows, machine) {
         writeln!(out, "- Machine for {rows}: {machine}.")?;
     }
+    for (is_idempotent, kind) in [(true, "with"), (false, "without")] {
+        let alike = rows.iter().filter(|row| row.is_idempotent() == Some(is_idempotent));
+        let names =
+            Vec::from_iter(alike.filter(|row| !results.row(row).is_null()).map(|row| format!("`{row}`")));
+        if !names.is_empty() {
+            writeln!(out, "- Produces {kind} idempotence: {}.", names.join(", "))?;
+        }
+    }
     if let Some(note) = results.0["note"].as_str() {
         writeln!(out, "- Note: {}", quoted(note))?;
     }
