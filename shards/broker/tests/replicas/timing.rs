@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
+use broker::budget::Budget;
 use broker::messages::client::ANONYMOUS;
 use broker::messages::ids::PartitionKey;
 use broker::node::loggers;
@@ -265,7 +266,7 @@ fn small_requests_of_many_clients_are_not_blamed_on_the_next_client_or_timer() {
             now,
             &mut events,
             &mut Effects::default(),
-            &mut broker::budget::Budget::new(now.mono),
+            &mut Budget::new(now.mono),
             || clock.get(),
         )
         .1
@@ -278,6 +279,49 @@ fn small_requests_of_many_clients_are_not_blamed_on_the_next_client_or_timer() {
     );
     let loud = (0..160).map(|_| frame(200, ApiKey::Produce));
     assert_eq!(busiest(many().chain(loud).collect()), Worker::Connection(ConnId(200)));
+}
+
+/// Has endless steps of a coordinator, which take this many microseconds each.
+struct Stepping<'a> {
+    clock: &'a Cell<Mono>,
+    step_us: u64,
+    steps_count: u64,
+}
+
+impl Machine for Stepping<'_> {
+    fn handle(&mut self, _: Now, _: Event, _: &mut Effects) {}
+
+    fn tick(&mut self, _: Now, _: &mut Effects) {}
+
+    fn step(&mut self, _: Now, _: &mut Effects) -> Option<Task> {
+        self.clock.set(Mono(self.clock.get().0 + self.step_us * 1_000));
+        self.steps_count += 1;
+        Some(Task::Coordinators)
+    }
+
+    fn finish(&mut self, _: Now, _: &mut Effects) {}
+
+    fn deadline(&self) -> Mono {
+        Mono(0)
+    }
+}
+
+#[test]
+fn passes_of_a_turn_share_its_budget_and_a_long_step_is_named() {
+    for (step_us, expected_count) in [(50, 5), (9_000, 1)] {
+        let clock = Cell::new(Mono(0));
+        let mut machine = Stepping { clock: &clock, step_us, steps_count: 0 };
+        let mut budget = Budget::new(Mono(0));
+        let mut pass = || {
+            let now = Now { mono: clock.get(), wall: Timestamp(0) };
+            turn::run_pass(&mut machine, now, &mut Vec::new(), &mut Effects::default(), &mut budget, || {
+                clock.get()
+            })
+        };
+        let (_, busiest) = pass();
+        pass();
+        assert_eq!((busiest, machine.steps_count), (Worker::Task(Task::Coordinators), expected_count));
+    }
 }
 
 #[test]
