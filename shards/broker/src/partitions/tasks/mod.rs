@@ -155,9 +155,14 @@ impl Tasks {
     /// Ends the work that a shutdown must not wait for.
     pub fn stop(&mut self, cx: &mut Cx<'_>, table: &mut Table) {
         self.cleaner.abort_throttled(cx, table, None);
+        let moving = self.moves.keys();
         self.moves.stop(cx, table);
         // Space may have been freed since the last attempt.
         self.retry_file_work(cx, table);
+        // An idle log is closed before its `Notice::Released` is handled.
+        for key in moving {
+            file_work::start_pending(cx, table, key);
+        }
     }
 
     /// Ends the work that a truncation must not wait for.
