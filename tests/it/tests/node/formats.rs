@@ -269,6 +269,11 @@ fn format_6_cluster_folder_finishes_its_recovery_refills_its_lost_segment_and_re
     let lock = read(&file(1, ".lock"));
     std::fs::write(file(1, ".lock"), boot_id.trim().to_owned() + &lock[boot_id.trim().len()..]).unwrap();
     assert_eq!(files(&file(2, "oldest-0"), ".lost.deleted").len(), 1);
+    // This archive has the default retention, which would delete its segments 30 s after the start.
+    for id in 1..=3 {
+        let path = folder.join(&format!("cluster/node-{id}/server.properties"));
+        std::fs::write(&path, read(&path) + "\nlog.retention.ms=-1\n").unwrap();
+    }
 
     let cluster = LocalCluster::start(&folder, 3);
     let segments = |id| {
