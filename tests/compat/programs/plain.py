@@ -3,7 +3,8 @@
 With `heavy` it is idempotent, and its records are so large that followers fetch them on a separate connection.
 With `fast` it sends 50 records a second, not 20.
 With `ordered` each partition has a producer with one request in flight. That producer also writes to a single replica on node 1,
-so it learns of a new leader there while the old leader has not responded."""
+so it learns of a new leader there while the old leader has not responded.
+With `one-replica` or `acks-1` it sends 50 records a second, and closes the connection to a paused broker with its requests in flight."""
 
 import sys
 import threading
@@ -15,7 +16,10 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 IS_HEAVY = sys.argv[2:] == ["heavy"]
 TOPIC, RECORDS_PER_SECOND, RECORD_BYTES = ("heavy", 8, 13_000) if IS_HEAVY else ("plain", 20, 1000)
-if sys.argv[2:] == ["fast"]:
+IS_IMPATIENT = sys.argv[2:] in (["one-replica"], ["acks-1"])
+if IS_IMPATIENT:
+    TOPIC = sys.argv[2]
+if IS_IMPATIENT or sys.argv[2:] == ["fast"]:
     RECORDS_PER_SECOND = 50
 IS_ORDERED = sys.argv[2:] == ["ordered"]
 if IS_ORDERED:
@@ -80,12 +84,17 @@ def drain() -> None:
 
 def main() -> None:
     admin = AdminClient(COMMON)
-    admin.create_topics([NewTopic(TOPIC, PARTITIONS, -1)])[TOPIC].result()
+    topic = NewTopic(TOPIC, PARTITIONS, -1)
+    if TOPIC == "one-replica":
+        topic = NewTopic(TOPIC, PARTITIONS, replica_assignment=[[1 + partition % 3] for partition in range(PARTITIONS)])
+    admin.create_topics([topic])[TOPIC].result()
     if IS_ORDERED:
         admin.create_topics([NewTopic(SINGLE_TOPIC, 1, replica_assignment=[[1]])])[SINGLE_TOPIC].result()
     del admin
     tell("ready")
     settings = {**COMMON, "enable.idempotence": IS_HEAVY, **(ORDERED if IS_ORDERED else {})}
+    if IS_IMPATIENT:
+        settings |= {"socket.timeout.ms": 2500, "acks": 1 if TOPIC == "acks-1" else -1}
     producers = [Producer(settings) for _ in range(PARTITIONS if IS_ORDERED else 1)]
     count = work(producers)
     pending = sum(producer.flush(TIMEOUT_S) for producer in producers)

@@ -2,15 +2,18 @@
 //! and on Corelog. `on_off` compares Corelog with itself, so it cannot see what pipelining costs.
 //!
 //! Each side has three brokers, under the default producers of librdkafka and Java, and librdkafka with one
-//! request in flight. The faults are a pause below `min.insync.replicas`; an election, a clean stop and a
-//! kill of a leader whose follower is paused; the election of that follower; and preferred elections.
+//! request in flight, with one replica, and with `acks=1`. The faults are a pause below
+//! `min.insync.replicas`; an election, a clean stop and a kill of a leader whose follower is paused; the
+//! election of that follower; and preferred elections.
 //!
 //! Each fault is judged by itself, so that an advantage in one hides nothing in another. Most come while a
-//! follower is paused, since requests are then pending however fast a broker is.
+//! follower is paused, since requests are then pending however fast a broker is. The producers with one
+//! replica and with `acks=1` wait for no follower. They time out on the paused broker instead, which then
+//! finds many requests on a closed connection.
 //!
 //! - In no fault may Corelog duplicate, reorder or fail more records than Kafka's worst run plus the spread
 //!   of its runs, which counts as at least one duplicated or reordered record.
-//! - The order of librdkafka's default producer is not judged.
+//! - The order is judged only with idempotence or one request in flight. Losses with `acks=1` are not.
 //! - Kafka then succeeds a Corelog leader, without a failed record.
 //!
 //! `DUPLICATES_SEED` orders the faults and chooses their brokers. Each occurs `DUPLICATES_RUNS` times.
@@ -43,17 +46,30 @@ struct Client {
     topic: &'static str,
     /// It has idempotence, or one request in flight.
     keeps_order: bool,
-    /// The most duplicates when node 2 loses its partitions: one for each connection without idempotence.
+    copies: Copies,
+    /// The most duplicates when node 2 loses its partitions: one for each connection without idempotence, and
+    /// two for one that times out on the paused node.
     handover_duplicates_max: usize,
 }
 
-const CLIENTS: [Client; 3] = [
+/// Which replicas have a client's acknowledged records.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Copies {
+    InSync,
+    /// With `acks=1`, an election may lose them.
+    Leader,
+    /// The topic has one replica, so the client waits for a stopped node.
+    Only,
+}
+
+const CLIENTS: [Client; 5] = [
     Client {
         name: "librdkafka",
         program: "history-plain",
         argument: Some("fast"),
         topic: "plain",
         keeps_order: false,
+        copies: Copies::InSync,
         handover_duplicates_max: 1,
     },
     Client {
@@ -62,6 +78,7 @@ const CLIENTS: [Client; 3] = [
         argument: Some("ordered"),
         topic: "ordered",
         keeps_order: true,
+        copies: Copies::InSync,
         handover_duplicates_max: 2,
     },
     Client {
@@ -70,7 +87,26 @@ const CLIENTS: [Client; 3] = [
         argument: None,
         topic: "default",
         keeps_order: true,
+        copies: Copies::InSync,
         handover_duplicates_max: 0,
+    },
+    Client {
+        name: "1 replica",
+        program: "history-plain",
+        argument: Some("one-replica"),
+        topic: "one-replica",
+        keeps_order: false,
+        copies: Copies::Only,
+        handover_duplicates_max: 2,
+    },
+    Client {
+        name: "acks=1",
+        program: "history-plain",
+        argument: Some("acks-1"),
+        topic: "acks-1",
+        keeps_order: false,
+        copies: Copies::Leader,
+        handover_duplicates_max: 3,
     },
 ];
 
@@ -236,8 +272,10 @@ fn count(broker: Broker, binary: Option<&Path>, plan: &[[(Fault, i32); 5]]) -> R
         side.behind_pause(3, |side| side.elect(USUAL_LEADERS.map(|id| if id == 2 { 1 } else { id })));
         side.begin(None)?;
     }
-    let clients = std::mem::take(&mut side.clients).into_iter();
-    clients.map(|client| counts_of(&client.finish(|| Ok(()))?, &side.phases)).collect()
+    let clients = std::mem::take(&mut side.clients).into_iter().zip(CLIENTS);
+    clients
+        .map(|(running, client)| counts_of(&running.finish(|| Ok(()))?, client.copies, &side.phases))
+        .collect()
 }
 
 impl Side {
@@ -331,9 +369,11 @@ impl Side {
             ReassignablePartition { partition_index, replicas: Some(replicas) }
         });
         let partitions = Vec::from_iter(partitions);
-        let topics = CLIENTS
+        let replicated = CLIENTS.into_iter().filter(|client| client.copies != Copies::Only);
+        let topics = replicated
             .map(|client| ReassignableTopic { name: client.topic.into(), partitions: partitions.clone() });
-        let reassignment = AlterPartitionReassignmentsRequest { topics: topics.into(), ..Default::default() };
+        let reassignment =
+            AlterPartitionReassignmentsRequest { topics: topics.collect(), ..Default::default() };
         assert_eq!(connection.call_highest(&reassignment).expect("node 1 responds").error_code, 0);
         let election = ElectLeadersRequest { topic_partitions: None, ..Default::default() };
         wait_until(&format!("the leaders are {leaders:?}"), || {
@@ -354,7 +394,11 @@ impl Side {
     /// Waits until each client has finished a few rounds of the partitions without a backlog.
     fn await_clients(&self) -> Result<(), String> {
         let targets = Vec::from_iter(self.clients.iter().map(|client| client.commits() + 4));
-        for ((client, target), Client { name, .. }) in self.clients.iter().zip(targets).zip(CLIENTS) {
+        let has_stopped_node = self.cluster.ids().any(|id| self.cluster[id].pid().is_none());
+        for ((client, target), Client { name, copies, .. }) in self.clients.iter().zip(targets).zip(CLIENTS) {
+            if has_stopped_node && copies == Copies::Only {
+                continue;
+            }
             poll(CATCH_UP_MAX, || (client.commits() >= target).then_some(())).ok_or_else(|| {
                 format!("{name} stalls in {:?}", self.phases.last().and_then(|(_, it)| *it))
             })?;
@@ -372,8 +416,13 @@ fn await_brokers(cluster: &Cluster) -> Result<(), String> {
         .ok_or_else(|| "a broker does not start".to_owned())
 }
 
-/// Counts each record in the phase in which it was sent. Losing an acknowledged one is an error.
-fn counts_of(result: &ProgramResult, phases: &[(Instant, Phase)]) -> Result<BTreeMap<Phase, Counts>, String> {
+/// Counts each record in the phase in which it was sent. Losing an acknowledged one is an error, unless only
+/// the leader had it.
+fn counts_of(
+    result: &ProgramResult,
+    promised: Copies,
+    phases: &[(Instant, Phase)],
+) -> Result<BTreeMap<Phase, Counts>, String> {
     let mut sent = Vec::new();
     let mut acknowledged = BTreeSet::new();
     let mut copies = BTreeMap::new();
@@ -397,7 +446,9 @@ fn counts_of(result: &ProgramResult, phases: &[(Instant, Phase)]) -> Result<BTre
             _ => {}
         }
     }
-    if let Some(value) = acknowledged.iter().find(|value| !copies.contains_key(*value)) {
+    if promised != Copies::Leader
+        && let Some(value) = acknowledged.iter().find(|value| !copies.contains_key(*value))
+    {
         return Err(format!("the acknowledged record {value} was not read"));
     }
     let mut all = BTreeMap::<Phase, Counts>::new();
