@@ -220,7 +220,6 @@ pub fn of_transactions(node: &Node) -> transactions::Settings {
         is_two_phase_on: fixed.transaction_two_phase_commit_enable,
         version: node.image.features.level(TRANSACTION_VERSION),
         slice_count: node.identity.slices.step_count,
-        may_lack_records: node.identity.dirs.iter().any(|dir| !dir.clean && !dir.is_blank),
     }
 }
 

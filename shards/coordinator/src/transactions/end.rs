@@ -140,9 +140,9 @@ impl Transaction {
             }
             (State::Ongoing, _) => self.plan_decision(world, request.committed),
             _ if is_retry => Err(ErrorCode::InvalidTxnState),
-            // The record that began the transaction may be lost. Its batches are then aborted (`resolve.rs`),
-            // so the producer must not learn that it has committed.
-            (_, true) if self.is_loaded && world.settings.may_lack_records => Err(ErrorCode::InvalidTxnState),
+            // The record that began the transaction may be lost to a power loss or an unclean election. Its
+            // batches are then aborted (`resolve.rs`), so the producer must not learn that it has committed.
+            (_, true) if self.is_loaded => Err(ErrorCode::InvalidTxnState),
             // The transaction is empty. A producer cannot know whether any of its Produce requests began it.
             _ => self.plan_decision(world, request.committed),
         }

@@ -60,8 +60,6 @@ pub struct Settings {
     pub version: i16,
     /// The transactional ids that one step of maintenance handles.
     pub slice_count: usize,
-    /// The broker's last stop was unclean, so a power loss may have taken the newest records of its logs.
-    pub may_lack_records: bool,
 }
 
 /// The error for a request that is invalid regardless of the transaction's state.

@@ -48,7 +48,7 @@ pub struct Transaction {
     pub last_producer_epoch: ProducerEpoch,
     /// The producer's own EndTxn decided the last transaction. It is not stored in the log.
     pub is_ended_by_producer: bool,
-    /// This state was read from the log, and the coordinator has made no transition since.
+    /// This state was read from the log, and no request of its producer has changed it since.
     pub is_loaded: bool,
     pub timeout_ms: i32,
     /// The transaction's partitions; once it is prepared, only those that still lack their marker.
@@ -259,7 +259,7 @@ impl Transaction {
             step.producer_epoch = next(self.producer_epoch);
             step.last_producer_epoch = ProducerEpoch::NONE;
         }
-        Self { is_ended_by_producer: false, ..step }
+        Self { is_ended_by_producer: false, is_loaded: self.is_loaded, ..step }
     }
 
     /// Moves to CompleteCommit or CompleteAbort, after all markers are written.
@@ -275,7 +275,7 @@ impl Transaction {
             step.producer_id = self.next_producer_id;
             step.producer_epoch = ProducerEpoch(0);
         }
-        Self { next_producer_id: ProducerId::NONE, ..step }
+        Self { next_producer_id: ProducerId::NONE, is_loaded: self.is_loaded, ..step }
     }
 
     /// Returns `None` for a state number that Kafka does not write.

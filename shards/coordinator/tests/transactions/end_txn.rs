@@ -332,7 +332,7 @@ fn a_retried_abort_succeeds_after_lost_responses_rollbacks_reloads_and_timeouts(
 /// write then fails, and the host responds with NOT_COORDINATOR.
 #[test]
 fn commit_of_an_empty_transaction_bumps_the_epoch() {
-    for (previous, epoch) in [("wait 1", 0), ("a commit x", 1), ("a abort x", 1), ("restart", 0)] {
+    for (previous, epoch) in [("wait 1", 0), ("a commit x", 1), ("a abort x", 1)] {
         let mut host = crate::script::Host::new();
         host.run("a init x");
         if epoch > 0 {
@@ -372,11 +372,24 @@ fn end_txn_that_may_be_of_a_later_transaction_gets_its_response_only_after_a_wri
 #[test]
 fn transaction_whose_first_record_a_power_loss_may_have_taken_is_not_committed() {
     let mut host = crate::script::Host::new();
-    host.settings.may_lack_records = true;
+
     ["a init x", "hold", "a add x t:0", "restart", "let", "a commit x"]
         .into_iter()
         .for_each(|line| host.run(line));
     assert!(host.text.ends_with("  write x Empty 1000/0\n  a: INVALID_TXN_STATE\n"), "{}", host.text);
     ["a abort x", "a commit x"].into_iter().for_each(|line| host.run(line));
     assert!(host.text.ends_with("  a: 1000/2\n  write x CompleteCommit 1000/2\n"), "{}", host.text);
+}
+
+/// The producer may have gone on to a later transaction, whose records the log has lost.
+#[test]
+fn coordinators_own_transitions_do_not_make_a_loaded_transaction_count_as_empty() {
+    let completed = ["lag", "a commit x", "restart", "mark"];
+    let timed_out = ["wait 1", "wait 1", "restart", "wait 80000"];
+    for lines in [completed, timed_out] {
+        let mut host = crate::script::Host::new();
+        ["a init x", "a add x t:0"].into_iter().chain(lines).for_each(|line| host.run(line));
+        host.run("a commit x epoch=1");
+        assert!(host.text.ends_with("  a: INVALID_TXN_STATE\n"), "{}", host.text);
+    }
 }

@@ -86,7 +86,6 @@ pub fn settings() -> Settings {
         expiration_interval_ms: 600_000,
         is_two_phase_on: false,
         version: 2,
-        may_lack_records: false,
     }
 }
 
