@@ -2,6 +2,7 @@
 //! messages to wake other cores.
 //!
 //! Each turn makes one `io_uring_enter` call, which submits and then waits for an event or the deadline.
+//! A burst of completions takes further calls, which do not wait.
 //!
 //! Invariants:
 //! - only the thread that created the ring uses it (`SINGLE_ISSUER`), and completions appear only inside
