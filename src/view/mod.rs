@@ -340,10 +340,14 @@ impl View {
                 }
                 !is_free
             });
-            for (core, seen) in query_all(observer, round.into_iter()).await? {
+            for (core, seen) in query_all(observer, round.iter().cloned()).await? {
                 if let Some(next) = self.add(core, seen.report) {
                     open.push((core, next));
                 }
+            }
+            if open.iter().any(|next| round.iter().any(|last| is_repeated(last, next))) {
+                // A job has borrowed a coordinator.
+                tokio::time::sleep(Duration::from_millis(1)).await;
             }
         }
         Ok(())
@@ -419,6 +423,12 @@ impl View {
     pub fn shards(&self) -> &[Core] {
         &self.cores[..self.cores.len() - 1]
     }
+}
+
+/// Whether a shard is asked for the same slice of groups again.
+fn is_repeated(last: &(usize, ReportRequest), next: &(usize, ReportRequest)) -> bool {
+    matches!((last, next), ((core, ReportRequest::Groups(from)), (same, ReportRequest::Groups(again)))
+        if core == same && from == again)
 }
 
 /// Queries several loops concurrently. The results are ordered by loop.

@@ -13,7 +13,7 @@ use crate::groups::{Group, GroupEntry, Groups};
 const NAME_COST: usize = 10;
 
 /// Where a slice starts, inclusive. The default is before all groups.
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct Cursor {
     group: Arc<str>,
     topic: String,

@@ -8,6 +8,7 @@ use crate::messages::Request;
 
 /// What it costs to describe a member without its topics.
 const MEMBER_ENTRIES_COUNT: usize = 3;
+const READ_OFFSETS_PER_ENTRY: usize = 4;
 
 impl Groups {
     /// The entries that the request reads or writes.
@@ -21,10 +22,13 @@ impl Groups {
                 commit.topics.iter().map(|topic| topic.partitions.len()).sum()
             }
             Request::DeleteOffsets(delete) => delete.topics.iter().map(|topic| topic.partitions.len()).sum(),
-            Request::Fetch { group, .. } => match &group.topics {
-                Some(topics) => topics.iter().map(|topic| topic.partition_indexes.len()).sum(),
-                None => offsets_count(),
-            },
+            Request::Fetch { group, .. } => {
+                let named = group
+                    .topics
+                    .as_ref()
+                    .map(|topics| topics.iter().map(|it| it.partition_indexes.len()).sum());
+                named.unwrap_or_else(offsets_count) / READ_OFFSETS_PER_ENTRY
+            }
             Request::Delete(_) => offsets_count(),
             Request::Describe(_)
             | Request::ConsumerDescribe(_)

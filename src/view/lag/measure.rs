@@ -90,13 +90,21 @@ impl Measurer {
     fn read_groups(&self, image: &Image) -> Option<Groups> {
         let mut groups = Groups::default();
         for shard in 0..self.observer.cores_count() - 1 {
-            let mut request = Some(ReportRequest::Positions(None));
-            while let Some(current) = request {
-                let Report::Positions { slice, next } = query(&self.observer, shard, current)? else {
+            let mut from = None;
+            loop {
+                let request = ReportRequest::Positions(from.clone());
+                let Report::Positions { slice, next } = query(&self.observer, shard, request)? else {
                     return None;
                 };
                 groups.add(slice, image);
-                request = next.is_some().then_some(ReportRequest::Positions(next));
+                if next.is_none() {
+                    break;
+                }
+                if next == from {
+                    // A job has borrowed the coordinator.
+                    std::thread::sleep(std::time::Duration::from_millis(1));
+                }
+                from = next;
             }
         }
         Some(groups)

@@ -27,6 +27,8 @@ use crate::node::{Listener, ListenerKind, Node};
 
 /// Decoding this many bytes of a request costs about as much as one entry.
 const ENTRY_SIZE: usize = 32;
+/// A queued request keeps a copy of its body up to this size.
+const COPIED_SIZE_MAX: usize = 4 << 10;
 
 /// Decodes a request body, and writes the response body.
 pub type Serve = fn(&ReadCx<'_>, &mut Output<'_>, &[u8]) -> Result<(), ReadOnlyError>;
@@ -178,8 +180,9 @@ pub fn start(cx: &mut Cx<'_>, serve: Serve, body: BytesMut) -> Outcome {
         return start_job(cx, body);
     }
     cx.waiting.read_only.queued.push_back(cx.request);
-    // A frame holds its whole receive buffer.
-    cx.wait(Wait::ReadOnlyQueue(cx.head, BytesMut::from(&*body)))
+    // A small frame would hold its whole receive buffer. A large one stays charged to the request memory.
+    let body = if body.len() <= COPIED_SIZE_MAX { BytesMut::from(&*body) } else { body };
+    cx.wait(Wait::ReadOnlyQueue(cx.head, body))
 }
 
 /// Starts the shard's one job.

@@ -61,6 +61,7 @@ use markers::in_doubt::InDoubt;
 use persister::Persister;
 use remote::Remote;
 use served::Served;
+use served::lending::Queued;
 use world::View;
 pub use world::{has_consumer_protocol, has_share_groups, has_streams_groups};
 
@@ -378,7 +379,7 @@ impl Coordinators {
     ) {
         // The checks below hold only for a request that is handled at once.
         if let Some(served) = self.served(key).filter(|served| served.is_busy()) {
-            return served.queue(requester, incoming);
+            return served.queue(Queued { requester, incoming, is_verified: false });
         }
         let AnyRequest::Group(request) = &incoming.request else { return };
         // Validate before writing: a rejected append also rolls back the later writes of other clients.
@@ -438,8 +439,10 @@ impl Coordinators {
         incoming: CoordinatorRequest,
     ) {
         let code = match self.hosts.get_mut(&key).map(|host| &mut host.state) {
-            // A queued commit is verified again, since a marker may be ahead of it.
-            Some(State::Serving(served)) if served.is_busy() => return served.queue(requester, incoming),
+            // Only a verified commit gets here past the queue.
+            Some(State::Serving(served)) if served.is_busy() => {
+                return served.queue(Queued { requester, incoming, is_verified: true });
+            }
             Some(State::Serving(served)) => {
                 if let AnyRequest::Transaction(request) = &incoming.request
                     && served.awaits_id(turn, &self.view, Some(request))

@@ -5,7 +5,7 @@
 //! If an append fails or is lost, the coordinator rolls back and the dependent requests are rejected. Appends
 //! then back off, so that a full disk is not retried in a loop. A producer error causes no back-off.
 
-mod lending;
+pub(super) mod lending;
 
 use std::collections::VecDeque;
 
@@ -31,7 +31,7 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::turn::Turn;
-use lending::Place;
+use lending::{Place, Queued};
 
 /// The back-off after a failed write.
 const RETRY_MS: i64 = 100;
@@ -65,7 +65,7 @@ pub struct Served {
     kind: CoordinatorKind,
     place: Place,
     /// The requests that wait behind a large one, in arrival order.
-    queued: VecDeque<(Requester, CoordinatorRequest)>,
+    queued: VecDeque<Queued>,
     /// When a large request among `queued` may start.
     resume_at: Mono,
     /// Identifies the coordinator in its outgoing requests.
@@ -570,7 +570,7 @@ impl Served {
         }
         self.send_early(turn, Mono::NEVER);
         self.released.into_iter().for_each(|(requester, response)| send(turn, requester, response));
-        for (requester, incoming) in self.queued {
+        for Queued { requester, incoming, .. } in self.queued {
             Coordinators::reject(turn, requester, &incoming, ErrorCode::NotCoordinator);
         }
         turn.effects.free(self.place);

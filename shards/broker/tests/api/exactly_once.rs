@@ -751,3 +751,29 @@ fn init_producer_id_waits_for_the_first_producer_id_block() {
     let response = script.request(5, &request).expect("nothing is killed");
     assert_eq!((response.error_code, response.producer_id, script.next_id), (0, 1_000, 2_000));
 }
+
+#[test]
+fn verified_commit_keeps_its_turn_between_large_requests() {
+    let mut script = Script::new();
+    let wide = (2..1_000).map(|index| sim::rig::records::partition(TOPIC, index, &[2], &[2], 2));
+    script.rig.apply(&Vec::from_iter(wide));
+    script.begin();
+    let request = script.offsets(7);
+    let rig = &mut script.rig;
+    // The verification waits for its write while the first large commit borrows the coordinator.
+    rig.hold().appends = true;
+    let sent = rig.send(5, &request);
+    rig.hold().jobs = true;
+    let before = rig.running().held_jobs();
+    sim::rig::groups::commit(rig, "g", &[1; 1_000]);
+    rig.run_job(before);
+    rig.release();
+    sim::rig::groups::commit(rig, "g", &[2; 1_000]);
+    rig.run_job(before + 1);
+    rig.hold().appends = true;
+    rig.run_job(before);
+    rig.pass(5);
+    rig.release();
+    let response = rig.take_response(sent).expect("it does not wait for the second large commit");
+    assert_eq!(response.topics[0].partitions[0].error_code, 0);
+}

@@ -4,10 +4,9 @@ use protocol::client::fetch::{FetchPartition, FetchRequest, FetchResponse, Fetch
 use protocol::enums::AclOperation::{All, Read};
 use protocol::enums::ResourceType::Topic;
 use sim::rig::Rig;
+use sim::rig::acls::{ANYONE, AUTHORIZER, allow, deny, publish};
 use sim::rig::clients::PLAIN;
 use sim::rig::records::uuid;
-
-use crate::acls::{ANYONE, AUTHORIZER, allow, deny, publish};
 
 const LIMIT: (&str, &str) = ("max.partitions.per.fetch.session", "3");
 

@@ -5,8 +5,8 @@
 //! stays on the shard and goes on appending, and the coordinator learns of commits and rollbacks on its
 //! return.
 //!
-//! Between two queued large requests, the coordinator stays on the shard until the next millisecond. So its
-//! timers, listings and reports get their turn under any load.
+//! After 10 ms of large requests, the coordinator stays on the shard for a millisecond. So its timers,
+//! listings and reports get their turn under any load.
 //!
 //! Invariant: a request is queued only while the coordinator is lent, or its timer is set for `resume_at`.
 
@@ -23,6 +23,17 @@ use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::node::Node;
 use crate::turn::Turn;
+
+/// How long large requests may follow each other without a pause.
+const PAUSE_INTERVAL_MS: i64 = 10;
+
+/// A request that waits behind a large one.
+pub struct Queued {
+    pub requester: Requester,
+    pub incoming: CoordinatorRequest,
+    /// It is a TxnOffsetCommit whose transaction was verified, and no marker has been handled since.
+    pub is_verified: bool,
+}
 
 /// Where a coordinator is.
 pub(super) enum Place {
@@ -51,8 +62,8 @@ impl Served {
         matches!(self.place, Place::Job(_)) || !self.queued.is_empty()
     }
 
-    pub fn queue(&mut self, requester: Requester, incoming: CoordinatorRequest) {
-        self.queued.push_back((requester, incoming));
+    pub fn queue(&mut self, request: Queued) {
+        self.queued.push_back(request);
     }
 
     /// When the queued requests are due.
@@ -142,7 +153,9 @@ impl Coordinators {
             return turn.effects.free((groups, outputs));
         };
         served.take_back(turn, &self.view, AnyCoordinator::Groups(groups), outputs);
-        served.resume_at = turn.now.mono.after_ms(1);
+        if served.resume_at.after_ms(PAUSE_INTERVAL_MS) <= turn.now.mono {
+            served.resume_at = turn.now.mono.after_ms(1);
+        }
         self.resume_queued(turn, key);
         self.settle(turn, key);
     }
@@ -153,18 +166,29 @@ impl Coordinators {
         let mut queued = std::mem::take(&mut served.queued);
         while let Some(served) = self.served(key)
             && !served.is_busy()
-            && let Some((requester, incoming)) = queued.pop_front_if(|(_, incoming)| {
-                served.resume_at <= turn.now.mono || !served.is_large(turn.node, &incoming.request)
+            && let Some(next) = queued.pop_front_if(|next| {
+                served.resume_at <= turn.now.mono || !served.is_large(turn.node, &next.incoming.request)
             })
         {
-            self.handle_request(turn, requester, key, incoming);
+            if let AnyRequest::Group(Request::WriteMarker(marker)) = &next.incoming.request {
+                // Its producer's commits may belong to the transaction that this marker ends.
+                for later in queued.iter_mut().filter(|later| later.is_verified) {
+                    later.is_verified = !matches!(&later.incoming.request,
+                        AnyRequest::Group(Request::CommitInTransaction(it)) if it.producer_id == marker.producer_id.0);
+                }
+            }
+            if next.is_verified {
+                self.dispatch(turn, next.requester, key, next.incoming);
+            } else {
+                self.handle_request(turn, next.requester, key, next.incoming);
+            }
         }
         match self.served(key) {
             Some(served) => {
                 queued.append(&mut served.queued);
                 served.queued = queued;
             }
-            None => queued.into_iter().for_each(|(requester, incoming)| {
+            None => queued.into_iter().for_each(|Queued { requester, incoming, .. }| {
                 Self::reject(turn, requester, &incoming, ErrorCode::NotCoordinator);
             }),
         }
