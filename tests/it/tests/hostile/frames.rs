@@ -8,6 +8,8 @@
 use it::hostile::{BACKLOG, Control, Sample, call_all, crc32c, create_topic, data, flips, samples, table};
 use it::node::Node;
 use it::wire::{self, Outcome, WAIT_MAX, call, frame, from_hex, outcome};
+use protocol::compress::Scratch;
+use protocol::records::{BatchView, RecordStream};
 use std::collections::{HashMap, HashSet};
 use std::fmt::Write as _;
 use std::io::Write as _;
@@ -237,6 +239,17 @@ fn produce(parts: &[Vec<u8>; 3], payload: &[u8]) -> Vec<u8> {
     frame(&[&before[..], &batch, behind].concat())
 }
 
+/// Whether the batch in a frame of [`produce`] has readable records, and one with a wrong offset delta. Kafka
+/// 4.4.1 returns INVALID_RECORD for it, unlike the recording.
+fn has_wrong_offset_delta(parts: &[Vec<u8>; 3], frame: &[u8]) -> bool {
+    let Ok(batch) = BatchView::parse(&frame[4 + parts[0].len()..]) else { return false };
+    let scratch = &mut Scratch::new();
+    let mut records =
+        RecordStream::new(&batch, batch.codec().expect("it is intact"), 1 << 20, i32::MAX, scratch);
+    let read: Result<Vec<_>, _> = std::iter::from_fn(|| records.next_record().transpose()).collect();
+    read.is_ok_and(|records| records.iter().zip(0..).any(|(record, index)| record.offset_delta != index))
+}
+
 /// Maps the partition's error code in a Produce response to its letter in the recording.
 fn letter(outcome: &Outcome) -> char {
     let Outcome::Response(body) = outcome else { return outcome.letter() };
@@ -254,12 +267,15 @@ fn letter(outcome: &Outcome) -> char {
 fn corrupt_payloads_of_every_codec_get_the_error_that_kafka_gives() {
     const FILE: &str = "batches-kafka-4.4.0.tsv";
     let mut samples = Vec::new();
+    let mut with_wrong_delta = Vec::new();
     for row in table("batches.tsv") {
         let parts = [from_hex(&row[1]), from_hex(&row[2]), from_hex(&row[3])];
         let payload = &parts[1][61..];
         let cuts = (0..=payload.len()).map(|n| produce(&parts, &payload[..n])).collect::<Vec<_>>();
         samples.push((format!("{}\tcut", row[0]), cuts));
-        let flipped = flips(payload).iter().map(|payload| produce(&parts, payload)).collect();
+        let flipped = Vec::from_iter(flips(payload).iter().map(|payload| produce(&parts, payload)));
+        with_wrong_delta
+            .extend(flipped.iter().filter(|frame| has_wrong_offset_delta(&parts, frame)).cloned());
         samples.push((format!("{}\tflip", row[0]), flipped));
     }
     let call = |address, frames: &[Vec<u8>]| -> String {
@@ -282,6 +298,7 @@ fn corrupt_payloads_of_every_codec_get_the_error_that_kafka_gives() {
         assert_eq!(*label, row[..2].join("\t"));
         let have = call(node.address(), frames);
         for (index, (have, want)) in have.chars().zip(row[2].chars()).enumerate() {
+            let want = if with_wrong_delta.contains(&frames[index]) { 'i' } else { want };
             if have != want {
                 let _ = writeln!(differences, "{label} {index}: {have} instead of {want}");
             }
