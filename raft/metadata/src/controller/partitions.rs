@@ -28,6 +28,9 @@ use raft::bugs;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+/// The longest file name of most file systems.
+const DIR_NAME_SIZE_MAX: usize = 255;
+
 impl Turn<'_> {
     // Elections.
 
@@ -415,6 +418,14 @@ impl Turn<'_> {
             return invalid(format!(
                 "The topic {} currently has {present} partition(s); {} would not be an increase.",
                 requested.name, requested.count
+            ));
+        }
+        let last = requested.count - 1;
+        let dir_name_size = format!("{}-{last}", requested.name).len();
+        if dir_name_size > DIR_NAME_SIZE_MAX {
+            return invalid(format!(
+                "The directory of partition {last} would have a name of {dir_name_size} characters, and at most \
+                 {DIR_NAME_SIZE_MAX} are possible."
             ));
         }
         self.protect_remote_metadata(&requested.name)?;

@@ -715,3 +715,23 @@ fn scram_salt_and_salted_password_must_have_usable_lengths() {
     let stored = s.controller.state().unwrap().scram.keys().map(|key| key.user.to_string());
     assert_eq!(Vec::from_iter(stored), ["0", "1"]);
 }
+
+#[test]
+fn create_partitions_rejects_a_partition_whose_directory_name_is_too_long() {
+    let mut s = Script::with_brokers(1);
+    let name = "t".repeat(249);
+    s.create(&[CreatableTopic { name: name.clone().into(), ..topic("t", 1, 1) }]).committed();
+    for (count, expected) in (1..=10).map(|step| (step * 10_000, 0)).chain([(100_001, 37)]) {
+        s.effects.clear();
+        let topics = vec![CreatePartitionsTopic { name: name.clone().into(), count, assignments: None }];
+        let request = CreatePartitionsRequest { topics, timeout_ms: 1000, validate_only: false };
+        s.request(3, Request::CreatePartitions(&request)).committed();
+        let code = s.effects.iter().find_map(|effect| match effect {
+            Effect::Respond { response: Response::CreatePartitions(it), .. } => {
+                Some(it.results[0].error_code)
+            }
+            _ => None,
+        });
+        assert_eq!(code, Some(expected), "{count}");
+    }
+}
