@@ -15,7 +15,7 @@ pub use coordinators::NO_OP_PERSISTERS;
 use crate::config::key::{Class, Key, Listener, Table, Update, join, sorted};
 use crate::config::{policy, prometheus_reporter, static_quotas};
 
-static BROKER_KEYS: [Key; 381] = join(&[
+static BROKER_KEYS: [Key; 382] = join(&[
     log::REMOTE_LOG,
     server::SERVER,
     server::KRAFT,

@@ -33,6 +33,8 @@ pub(super) const SERVER: &[Key] = &[
     int("max.incremental.fetch.session.cache.slots", "1000").at_least(0),
     // Of Kafka 4.4.1. It is described only if it is set, so that DescribeConfigs lists the keys of 4.4.0.
     int("max.partitions.per.fetch.session", "10000").at_least(1).internal(),
+    // Of Kafka 4.4.1. Requests have our own bound on their elements.
+    int("message.max.array.length", "1000000").at_least(1).internal().tuning(),
     int("fetch.max.bytes", "57671680").at_least(1024),
     int("max.request.partition.size.limit", "2000").at_least(1),
     boolean("unstable.api.versions.enable", "false").internal(),
