@@ -195,8 +195,8 @@ impl Raft {
         None
     }
 
-    /// Records a voter's new endpoint, or adds the new voter if its ApiVersions response shows support for the
-    /// cluster's `kraft.version`.
+    /// Records a voter's new endpoint, or adds the new voter if its ApiVersions response shows support for
+    /// the cluster's `kraft.version`.
     pub(crate) fn on_api_versions(
         &mut self,
         now: Now,

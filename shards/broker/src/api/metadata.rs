@@ -10,8 +10,8 @@
 //! operations (KIP-430); 9 flexible; 10 topic ids in responses (KIP-516); 11 no authorized operations of the
 //! cluster (KIP-700); 12 topics by id; 13 top-level error (KIP-1102).
 //!
-//! If no unfenced broker has the listener, the response lists this broker. librdkafka drops the brokers that a
-//! response omits, and does not recover from having none.
+//! If no unfenced broker has the listener, the response lists this broker. librdkafka drops the brokers that
+//! a response omits, and does not recover from having none.
 //!
 //! A client without Describe on a topic does not learn whether the topic exists.
 
