@@ -34,6 +34,8 @@ const SEND_SLICES_FEW: usize = 8;
 const ENCRYPTED_SIZE_MAX: usize = 64 << 10;
 /// The last chunk may hold one more record, so that a short tail needs no separate read and send.
 const ENCRYPTED_LAST_SIZE_MAX: usize = 80 << 10;
+/// The file ranges that one turn sends to a connection. Each costs system calls, however small it is.
+const TURN_RANGES_COUNT_MAX: usize = 64;
 /// The buffer is compacted once this many bytes at its start have been sent.
 const SENT_KEPT_MAX: usize = 1 << 20;
 /// Empty buffers up to this capacity are pooled for later responses.
@@ -66,6 +68,8 @@ pub struct Output {
     is_loading: bool,
     /// This flush has found so many bytes of the file range at the front in the page cache.
     cached_size: usize,
+    /// The file ranges that this flush may still send.
+    ranges_left: usize,
 }
 
 /// A read that replaces a `sendfile`.
@@ -163,6 +167,7 @@ impl Output {
     ) -> Flushed {
         let socket = transport.socket.as_fd();
         self.cached_size = 0;
+        self.ranges_left = if *share == usize::MAX { usize::MAX } else { TURN_RANGES_COUNT_MAX };
         let flushed = match &mut transport.tls {
             None if self.has_bytes_after_file() => {
                 // `sendfile` flushes its last packet, so the few response bytes after each file range would
@@ -227,6 +232,7 @@ impl Output {
             let bytes = match front {
                 _ if spare == 0 => return Flushed::More,
                 Piece::File { .. } if self.is_loading => return Flushed::Loading,
+                Piece::File { .. } if self.ranges_left == 0 => return Flushed::More,
                 Piece::File { file, position, len } => {
                     let fd = readable_descriptor(file, *position, share.min(*len), &mut self.cached_size);
                     let Some(fd) = fd else { return Flushed::Locked };
@@ -260,6 +266,7 @@ impl Output {
             let step = match front {
                 _ if want == 0 => return Flushed::More,
                 Piece::File { .. } if self.is_loading => return Flushed::Loading,
+                Piece::File { .. } if self.ranges_left == 0 => return Flushed::More,
                 Piece::File { file, position, len } => {
                     let fd = readable_descriptor(file, *position, want.min(*len), &mut self.cached_size);
                     let Some(fd) = fd else { return Flushed::Locked };
@@ -379,6 +386,7 @@ impl Output {
         *len -= size;
         if *len == 0 {
             self.pieces.pop_front();
+            self.ranges_left = self.ranges_left.saturating_sub(1);
         }
         self.in_files -= size;
         self.cached_size = self.cached_size.saturating_sub(size);

@@ -233,6 +233,21 @@ fn small_response_is_sent_first_while_large_ones_share_turns() {
 }
 
 #[test]
+fn response_with_thousands_of_small_file_ranges_takes_many_turns() {
+    let (mut sockets, mut backend, ids, _others) = connected(1);
+    let file = FileHandle::existing("/dev/null".into());
+    file.get(&crate::files::disk::RealDisk::default()).expect("the file opens");
+    (0..4_000).for_each(|_| sockets.queue_file(ids[0].0, file.clone(), 0, 170, Mono(0)));
+    let mut calls_counts = Vec::new();
+    while sockets.has_work(false) {
+        sockets.flush(Mono(0), &mut backend, &mut Vec::new());
+        calls_counts.push(backend.sent.drain(..).count());
+    }
+    assert_eq!(calls_counts.iter().sum::<usize>(), 4_000);
+    assert_eq!(calls_counts.iter().max(), Some(&64));
+}
+
+#[test]
 fn busy_connections_do_not_starve_others() {
     let (mut sockets, mut backend, ids, _others) = connected(40);
     let readable = Readiness { readable: true, ..Readiness::default() };
