@@ -14,6 +14,8 @@ const ALLOWANCE_NS: u64 = 250_000;
 /// The least that a step costs. The simulator's clock stands still in a turn, so there the budget counts
 /// steps.
 const STEP_NS_MIN: u64 = 500;
+/// About one system call, such as the send of a response.
+const EFFECT_NS: u64 = 5_000;
 
 /// The time that one turn has spent on steps.
 #[derive(Clone, Copy, Debug)]
@@ -37,8 +39,9 @@ impl Budget {
         Self { allowance_ns: 2 * STEP_NS_MIN, ..Self::new(began) }
     }
 
-    pub fn spend(&mut self, step_ns: u64) {
-        self.spent_ns += step_ns.max(STEP_NS_MIN);
+    /// Charges a step, and the effects that the loop will perform for it.
+    pub fn spend(&mut self, step_ns: u64, effects_count: usize) {
+        self.spent_ns += step_ns.max(STEP_NS_MIN) + effects_count as u64 * EFFECT_NS;
     }
 
     /// A turn that is long from its requests allows half of their time instead. So deferred work gets a third
@@ -60,7 +63,7 @@ mod tests {
         let mut budget = Budget::new(Mono(0));
         let mut count = 0;
         while !budget.is_spent(Mono(requests_ns + count * step_ns)) {
-            budget.spend(step_ns);
+            budget.spend(step_ns, 0);
             count += 1;
         }
         count
@@ -79,6 +82,13 @@ mod tests {
     #[test]
     fn saturated_turn_spends_half_the_time_of_its_requests() {
         assert_eq!(steps_count(4_000_000, 50_000), 40);
+    }
+
+    #[test]
+    fn responses_of_a_step_count_before_they_are_sent() {
+        let mut budget = Budget::new(Mono(0));
+        budget.spend(1_000, 50);
+        assert!(budget.is_spent(Mono(1_000)));
     }
 
     #[test]

@@ -88,12 +88,14 @@ fn run_deferred<M: Machine>(
     laps.begin(Some(TIMERS));
     machine.tick(now, effects);
     let (mut ended, _) = laps.end(TIMERS);
+    let mut effects_count = effects.list.len();
     while !budget.is_spent(ended)
         && let Some(task) = machine.step(now, effects)
     {
         let step_ns;
         (ended, step_ns) = laps.end(Worker::Task(task));
-        budget.spend(step_ns);
+        budget.spend(step_ns, effects.list.len().saturating_sub(effects_count));
+        effects_count = effects.list.len();
     }
 }
 

@@ -110,6 +110,8 @@ pub enum Wake {
     Subscribed(Box<NewSubscription>),
     /// A job has decoded the pushed metrics.
     Pushed(Box<PushedMetrics>),
+    /// A wide fetch may ask for its next partitions.
+    Step,
     /// The request's timer has fired.
     Due,
     /// All awaited results have arrived.
@@ -216,6 +218,7 @@ impl Wait {
             (Self::Fetch(fetch), Wake::IdlePartitionWoken(index, key)) => {
                 fetch::idle_partitions::read_one(cx, fetch, index, key)
             }
+            (Self::Fetch(fetch), Wake::Step) => fetch::wide::step(cx, fetch),
             (Self::Fetch(fetch), Wake::PassEnded) => fetch::followers::on_pass_ended(cx, fetch),
             (Self::Fetch(fetch), Wake::Expedite) => fetch::idle_partitions::expedite(cx, fetch),
             (Self::Share(share), Wake::Share(row, response)) => share.on_response(cx, row, *response),

@@ -63,6 +63,8 @@ pub enum Timer {
     Listings,
     /// The deadline of a pending client request.
     Request(RequestRef),
+    /// Continues a fetch of thousands of partitions.
+    WideFetch(RequestRef),
     /// The next deadline of a share-partition: a lock, a retry, or the end of its idle time.
     SharePartition(Token),
     /// The deadline of a ShareFetch that waits on this shard's partitions.

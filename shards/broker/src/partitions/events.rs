@@ -171,6 +171,7 @@ impl Partitions {
             | Timer::Tiered
             | Timer::CheckpointRetry(_)
             | Timer::StaleConfigs
+            | Timer::WideFetch(_)
             | Timer::Listings => {}
         }
         self.handle_notices(cx);

@@ -14,6 +14,7 @@ impl Shard {
     pub(super) fn on_timer(&mut self, now: Now, timer: Timer, effects: &mut Effects) {
         match timer {
             Timer::Request(request) => self.wake(now, request, Wake::Due, effects),
+            Timer::WideFetch(request) => self.wake(now, request, Wake::Step, effects),
             Timer::RetryVerification => {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.retry_verifications(&mut turn);

@@ -2,9 +2,13 @@
 
 use metadata::records::{Record, Resource};
 use protocol::ErrorCode;
+use protocol::client::fetch::{FetchPartition, FetchRequest, FetchResponse};
+use sim::assemble::Shape;
 use sim::rig::Rig;
+use sim::rig::clients::Sent;
 use sim::rig::numbered::{code, produce};
 use sim::rig::records::{config, partition, uuid};
+use sim::rig::topic::fetch_from;
 
 /// More topics than a delta resolves at once.
 const TOPICS_COUNT: u8 = 100;
@@ -47,4 +51,50 @@ fn produce_sees_a_changed_default_at_once() {
     let default =
         |_: &[String]| vec![config(Resource::broker(protocol::BrokerId(1)), "message.max.bytes", "10")];
     assert_eq!(produce_behind(default), Some(ErrorCode::MessageTooLarge.code()));
+}
+
+const PARTITIONS_COUNT: i32 = 40;
+
+/// Shards on which a fetch of three partitions is wide, and a fetch of all partitions of `t`, with 0 last.
+fn wide_fetch(shards: u16) -> (Rig, FetchRequest<'static>) {
+    let mut rig = Rig::shards_of(Shape { shards, has_small_slices: true, ..Shape::default() });
+    rig.topic("t", 1, PARTITIONS_COUNT);
+    let mut request = fetch_from(0, 1 << 20);
+    let first = request.topics[0].partitions[0].clone();
+    request.topics[0].partitions =
+        (0..PARTITIONS_COUNT).rev().map(|partition| FetchPartition { partition, ..first.clone() }).collect();
+    (rig, FetchRequest { min_bytes: 1, max_wait_ms: 10_000, ..request })
+}
+
+/// The partitions with records in the response, once it has arrived.
+fn with_records(rig: &mut Rig, sent: Sent<FetchResponse<'static>>) -> Option<Vec<i32>> {
+    let response = rig.take_response(sent)?;
+    let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+    let has_records = partitions.filter(|it| it.records.as_ref().is_some_and(|records| !records.is_empty()));
+    Some(has_records.map(|it| it.partition_index).collect())
+}
+
+#[test]
+fn wide_fetch_lets_a_later_produce_pass_and_reads_every_partition() {
+    let (mut rig, request) = wide_fetch(1);
+    rig.produce("t", PARTITIONS_COUNT - 1, 1_700_000_000_000);
+    // Both requests arrive in one pass.
+    rig.freeze(0, 1);
+    let sent = rig.send(12, &request);
+    produce(&mut rig, 1, 1_000);
+    rig.pass(10);
+    assert_eq!(with_records(&mut rig, sent), Some(vec![PARTITIONS_COUNT - 1, 0]));
+}
+
+#[test]
+fn wide_fetch_waits_for_records_and_leaves_no_watch_if_its_client_disconnects() {
+    let (mut rig, request) = wide_fetch(2);
+    // The simulator checks for leaked watches after every turn.
+    let abandoned = rig.send(12, &request);
+    rig.hang_up(abandoned);
+    let sent = rig.send(12, &request);
+    rig.pass(100);
+    assert_eq!(with_records(&mut rig, sent), None);
+    rig.produce("t", 17, 1_700_000_000_000);
+    assert_eq!(with_records(&mut rig, sent), Some(vec![17]));
 }

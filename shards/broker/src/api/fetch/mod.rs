@@ -28,6 +28,7 @@ pub mod response;
 pub mod session;
 pub mod stream;
 pub mod wait;
+pub mod wide;
 
 use bytes::BytesMut;
 use protocol::client::fetch::FetchRequestView;
@@ -361,6 +362,9 @@ fn fetched_by(cx: &Cx<'_>, request: &FetchRequestView<'_>) -> FetchedBy {
 /// Sends a request to the owning shard of every partition that has no result yet.
 fn dispatch_all(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     fetch.missing = fetch.entries.iter().filter(|entry| entry.result.is_none()).count() as u32;
+    if fetch.missing as usize > cx.node.identity.slices.inline_entries_count && !fetch.is_from_follower() {
+        return wide::begin(cx, fetch);
+    }
     for index in 0..fetch.entries.len() {
         if fetch.entries[index].result.is_none() {
             fetch_partition(cx, fetch, index as u32, true);

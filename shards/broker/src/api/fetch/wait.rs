@@ -178,6 +178,9 @@ pub struct Wakes {
     pub has_timer: bool,
     /// Whether the fetch is in `Waiting::woken_fetches`.
     pub is_woken: bool,
+    /// The entries of a wide fetch from `next_entry` up to `entries_end` wait for a step (`wide`).
+    pub next_entry: u32,
+    pub entries_end: u32,
 }
 
 /// The bytes that a fetch has taken from the shard's budgets, until it ends.
