@@ -249,7 +249,7 @@ impl Rig {
         &mut self.running_mut().seen
     }
 
-    /// Counts this run's log messages with the given prefix.
+    /// Counts this run's log messages with the given prefix. Each has ` name=value` appended for its fields.
     #[must_use]
     pub fn lines(&self, begin: &str) -> usize {
         self.running().seen.lines.iter().filter(|line| line.starts_with(begin)).count()
