@@ -42,9 +42,10 @@ pub struct Context {
     pub(crate) identities: Vec<Identity>,
     /// When the first of the key store's certificates expires, in seconds since 1970.
     pub expires_at_s: Option<i64>,
-    /// When the node's own certificates are valid, in seconds since 1970.
+    /// When the node's own certificates and the CA certificates that link them to the trust store are valid,
+    /// in seconds since 1970.
     pub validity_s: RangeInclusive<i64>,
-    /// When the CA certificates that follow them are valid too.
+    /// When all CA certificates that peers may need are valid.
     chain_validity_s: RangeInclusive<i64>,
     /// When an expired CRL starts to reject clients. `None` without CRLs or without `ssl.client.auth`.
     pub crl_expires_at_s: Option<i64>,
@@ -95,11 +96,11 @@ impl Context {
         let expires_at_s = expiries.min();
         let verifier =
             Arc::new(Verifier::new(trust(settings)?, settings, provider.signature_verification_algorithms));
-        let validity_s = common_validity_s(keys.iter().filter_map(|key| parse(key.cert.first()?).ok()));
+        let validity_s = common_validity_s(keys.iter().flat_map(|key| needed_chain(key, &verifier)));
         // Peers use their own copy of a root, and ignore what follows it.
         let chain_validity_s = common_validity_s(keys.iter().flat_map(|key| {
             let chain = key.cert.iter().skip(1).filter_map(|der| parse(der).ok());
-            chain.take_while(|it| it.subject() != it.issuer() && !verifier.has_issuer(it))
+            chain.take_while(|it| it.subject() != it.issuer() && !verifier.has_issuer(it.subject()))
         }));
         let identities = keys.iter().filter_map(|it| Identity::of(it.cert.first()?)).collect();
         let keys = Arc::new(Keys(keys));
@@ -274,6 +275,15 @@ impl ResolvesClientCert for Keys {
     fn has_certs(&self) -> bool {
         !self.0.is_empty()
     }
+}
+
+/// The certificates that peers with this node's trust store need: the chain up to the first one that a
+/// trusted CA has issued. If there is none, the peers' roots are unknown, and only the leaf is certain.
+fn needed_chain<'a>(key: &'a CertifiedKey, verifier: &Verifier) -> Vec<X509Certificate<'a>> {
+    let mut chain: Vec<_> = key.cert.iter().map_while(|der| parse(der).ok()).collect();
+    let last = chain.iter().position(|it| verifier.has_issuer(it.issuer())).unwrap_or(0);
+    chain.truncate(last + 1);
+    chain
 }
 
 /// When all of the certificates are valid, in seconds since 1970.

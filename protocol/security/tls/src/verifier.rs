@@ -16,7 +16,7 @@ use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, Tru
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 use x509_parser::certificate::X509Certificate;
-use x509_parser::prelude::FromDer;
+use x509_parser::prelude::{FromDer, X509Name};
 
 use crate::path::name::Name;
 use crate::path::revocation::Crl;
@@ -90,9 +90,9 @@ impl Verifier {
         &self.trust
     }
 
-    /// Whether a trusted CA has this certificate's subject.
-    pub fn has_issuer(&self, certificate: &X509Certificate<'_>) -> bool {
-        let subject = Name::of(certificate.subject());
+    /// Whether a trusted CA has this subject.
+    pub fn has_issuer(&self, subject: &X509Name<'_>) -> bool {
+        let subject = Name::of(subject);
         self.issuers.iter().any(|(name, _)| *name == subject)
     }
 

@@ -180,12 +180,43 @@ fn a_node_with_an_expired_certificate_starts_and_reports_it() {
     eventually("the cluster is healthy", || corelog(&status).ok());
 }
 
+#[test]
+fn a_renewal_is_rejected_if_its_path_to_the_trust_store_has_expired() {
+    let folder = Folder::new("stores");
+    let store = folder.file("node.pem", &store_with(&["renewed.crt"])).display().to_string();
+    let trusted = data("ca.crt");
+    let settings = [("ssl.keystore.location", &*store), ("ssl.truststore.location", &*trusted)];
+    let mut node = started(super::node("SSL", &settings));
+    let next = folder.file("next.pem", &store_with(&["ordinary-below-middle.crt", "middle-expired.crt"]));
+    let location = next.display().to_string();
+    reject(&node, &[("listener.name.external.ssl.keystore.location", &location)], "has expired");
+    std::fs::rename(next, &store).unwrap();
+    wait_for_line(&mut node, &["level=error", "failed to reload the TLS stores", "has expired"]);
+    assert!(presents(&node, "renewed.crt"));
+}
+
+#[test]
+fn an_expired_ca_certificate_is_reported_only_if_it_leads_to_the_trust_store() {
+    let folder = Folder::new("stores");
+    let chain = store_with(&["ordinary-below-middle.crt", "middle-expired.crt"]);
+    let store = folder.file("node.pem", &chain).display().to_string();
+    for (trusted, is_reported) in [("ca.crt", true), ("middle.crt", false), ("other-ca.crt", false)] {
+        let trusted = data(trusted);
+        let settings = [("ssl.keystore.location", &*store), ("ssl.truststore.location", &*trusted)];
+        let node = super::node("SSL", &settings);
+        let report = corelog(&format!("config check {}", node.properties().display())).unwrap();
+        assert_eq!(report.contains("has expired"), is_reported, "{trusted}: {report}");
+    }
+}
+
 /// A bundle with an expired cross-signed root is such a chain: clients trust their own copy of that CA.
 #[test]
 fn a_renewal_with_an_expired_ca_certificate_is_served_with_a_warning() {
     let folder = Folder::new("stores");
     let store = folder.file("node.pem", &store_with(&["ordinary-good.crt"])).display().to_string();
-    let mut node = started(super::node("SSL", &[("ssl.keystore.location", &store)]));
+    let trusted = data("other-ca.crt");
+    let settings = [("ssl.keystore.location", &*store), ("ssl.truststore.location", &*trusted)];
+    let mut node = started(super::node("SSL", &settings));
     let chain = store_with(&["ordinary-below-middle.crt", "middle-expired.crt"]);
     std::fs::rename(folder.file("next.pem", &chain), &store).unwrap();
     wait_for_line(&mut node, &["reloaded the TLS stores"]);
