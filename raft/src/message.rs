@@ -162,6 +162,8 @@ pub enum Response {
     ApiVersions {
         error: Code,
         kraft_versions: Option<(i16, i16)>,
+        /// Whether the response lists Vote, which a broker's listener does not.
+        is_controller: bool,
     },
 }
 

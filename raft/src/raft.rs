@@ -585,8 +585,8 @@ impl Raft {
             }
             Response::Fetch(fetched) => self.on_fetch_response(now, peer, fetched, fx),
             Response::FetchSnapshot(chunk) => self.on_fetch_snapshot_response(now, chunk, fx),
-            Response::ApiVersions { error, kraft_versions } => {
-                self.on_api_versions(now, peer, error, kraft_versions, fx)
+            Response::ApiVersions { error, kraft_versions, is_controller } => {
+                self.on_api_versions(now, peer, error, kraft_versions, is_controller, fx)
             }
             // The outcome of a voter change is learned from the log.
             Response::DescribeQuorum(_) | Response::AddVoter(_) | Response::RemoveVoter(_) => true,

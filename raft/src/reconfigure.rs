@@ -6,11 +6,13 @@
 //! Upgrading `kraft.version` from 0 to 1 (UpdateFeatures) writes the first VotersRecord. Every voter must
 //! first have reported its directory id with UpdateRaftVoter.
 //!
-//! A voter's new endpoint is recorded only once it has responded to ApiVersions. Otherwise the voters could
-//! not reach each other to elect a successor (KAFKA-20661).
+//! A voter's new endpoint is recorded only once a controller listener other than the leader's has responded
+//! to ApiVersions there. Otherwise the voters could not reach each other to elect a successor (KAFKA-20661).
 //!
 //! This module also builds a follower's requests to join (`controller.quorum.auto.join.enable`) or to update
 //! its own entry.
+
+use std::net::{IpAddr, Ipv4Addr};
 
 use protocol::{BrokerId, LeaderEpoch, Mono, Now, Offset};
 
@@ -21,7 +23,7 @@ use crate::message::{AddVoter, Code, RemoveVoter, Request, Response, UpdateVoter
 use crate::peers::Readiness;
 use crate::raft::{ProposeError, Proposed, Raft};
 use crate::role::{Change, Replica, Role, Stage};
-use crate::types::{Voter, VoterSet};
+use crate::types::{Endpoint, Voter, VoterSet};
 
 /// A replica can be added as a voter if it has ever caught up and has fetched within this time.
 const CAUGHT_UP_WITHIN_MS: i64 = 3_600_000;
@@ -157,6 +159,7 @@ impl Raft {
         let Some(endpoint) = add.endpoints.get(&self.config.listener) else {
             return reject(code::INVALID_REQUEST, "The new voter has no endpoint on the controller listener");
         };
+        let is_own_endpoint = self.is_own_endpoint(endpoint);
         let peer = Peer { id: add.voter.id, host: endpoint.host.clone(), port: endpoint.port };
         let voter =
             Voter { key: add.voter, endpoints: add.endpoints, kraft_version_min: 0, kraft_version_max: 0 };
@@ -177,8 +180,8 @@ impl Raft {
         }
         // With a duplicate endpoint, the existing voter would receive the new voter's Vote requests.
         let listener = &self.config.listener;
-        if self.voters().list().iter().any(|old| old.endpoints.get(listener) == voter.endpoints.get(listener))
-        {
+        let has_endpoint = |old: &Voter| old.endpoints.get(listener) == voter.endpoints.get(listener);
+        if is_own_endpoint || self.voters().list().iter().any(has_endpoint) {
             return reject(code::INVALID_REQUEST, "Another voter has the endpoint of the new one");
         }
         match self.peers.readiness(now.mono, peer.id) {
@@ -203,6 +206,7 @@ impl Raft {
         peer: BrokerId,
         error: Code,
         kraft_versions: Option<(i16, i16)>,
+        is_controller: bool,
         fx: &mut RaftEffects,
     ) -> bool {
         let version = self.kraft_version();
@@ -213,7 +217,7 @@ impl Raft {
             && set.get(peer).is_some()
         {
             // If the update cannot be recorded now, the voter sends it again.
-            return error == code::NONE && self.record_update(now, voter, fx).is_ok();
+            return error == code::NONE && is_controller && self.record_update(now, voter, fx).is_ok();
         }
         let awaited =
             |change: &mut Change| matches!(&change.stage, Stage::Probe { voter, .. } if voter.key.id == peer);
@@ -223,6 +227,11 @@ impl Raft {
             let message = Some("The new voter answered with an error");
             end_change(change, code::REQUEST_TIMED_OUT, message, fx);
             return false;
+        }
+        if !is_controller {
+            let message = Some("The endpoint of the new voter is not a controller listener");
+            end_change(change, code::INVALID_REQUEST, message, fx);
+            return true;
         }
         let Some((min, max)) = kraft_versions.filter(|(min, max)| (*min..=*max).contains(&version)) else {
             let message = Some("The new voter does not support the kraft.version of the cluster");
@@ -307,6 +316,10 @@ impl Raft {
         if !is_probed {
             return self.record_update(now, voter, fx);
         }
+        if self.is_own_endpoint(endpoint) {
+            // The error of a failed probe. A Kafka voter would treat INVALID_REQUEST as fatal.
+            return Err(code::REQUEST_TIMED_OUT);
+        }
         // A request to the old endpoint must not hold up the probe.
         self.peers.reset(id);
         self.send(
@@ -321,6 +334,20 @@ impl Raft {
         }
         // The response does not wait for the probe, since the voter does not fetch meanwhile.
         Err(code::REQUEST_TIMED_OUT)
+    }
+
+    /// Whether this node would itself respond to a probe of the endpoint. Host names are not resolved.
+    fn is_own_endpoint(&self, endpoint: &Endpoint) -> bool {
+        let endpoints = self.config.as_voter().endpoints;
+        let Some(own) = endpoints.get(&self.config.listener).filter(|own| own.port == endpoint.port) else {
+            return false;
+        };
+        match (loopback_address(&endpoint.host), loopback_address(&own.host)) {
+            // Voters on one machine may share a port on different loopback addresses.
+            (Some(address), Some(own_address)) => address == own_address,
+            (Some(_), None) => true,
+            (None, _) => endpoint.host.eq_ignore_ascii_case(&own.host),
+        }
     }
 
     /// Whether the voter's endpoint on the quorum's listener is the one that is in use or was probed.
@@ -383,5 +410,14 @@ impl Raft {
             end_change(change, code::REQUEST_TIMED_OUT, None, fx);
         }
         leader.change.as_ref().map_or(Mono::NEVER, |change| change.deadline)
+    }
+}
+
+/// The loopback address that a connection to the host reaches, if any. `::1` counts as 127.0.0.1.
+fn loopback_address(host: &str) -> Option<Ipv4Addr> {
+    match host.parse() {
+        Ok(IpAddr::V4(address)) if address.is_loopback() => Some(address),
+        Ok(address) => (address.is_loopback() || address.is_unspecified()).then_some(Ipv4Addr::LOCALHOST),
+        Err(_) => host.eq_ignore_ascii_case("localhost").then_some(Ipv4Addr::LOCALHOST),
     }
 }

@@ -313,6 +313,7 @@ pub fn decode_response(
             Response::ApiVersions {
                 error: x.error_code,
                 kraft_versions: feature.map(|feature| (feature.min_version, feature.max_version)),
+                is_controller: x.api_keys.iter().any(|api| api.api_key == ApiKey::Vote.code()),
             }
         }),
         _ => return None,

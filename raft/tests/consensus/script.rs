@@ -78,11 +78,16 @@ fn replica(id: i32) -> ReplicaKey {
 }
 
 fn at(port: u16, id: i32) -> Endpoints {
-    listeners(1, port, id)
+    listeners(1, format!("n{id}"), port)
 }
 
-fn listeners(count: i32, port: u16, id: i32) -> Endpoints {
-    let endpoint = Endpoint { name: "CONTROLLER".to_owned(), host: format!("n{id}"), port };
+fn requested_endpoints(words: &Words<'_>, voter: BrokerId) -> Endpoints {
+    let host = words.get("host").map_or_else(|| format!("n{}", words.int("at", voter.0)), str::to_owned);
+    listeners(words.int("listeners", 1), host, words.int("port", 9093) as u16)
+}
+
+fn listeners(count: i32, host: String, port: u16) -> Endpoints {
+    let endpoint = Endpoint { name: "CONTROLLER".to_owned(), host, port };
     Endpoints::new(vec![endpoint; count as usize])
 }
 
@@ -284,11 +289,7 @@ fn request(command: &str, words: &Words<'_>) -> Option<Request> {
             cluster_id,
             timeout_ms: 1000,
             voter,
-            endpoints: listeners(
-                words.int("listeners", 1),
-                words.int("port", 9093) as u16,
-                words.int("at", voter.id.0),
-            ),
+            endpoints: requested_endpoints(words, voter.id),
             ack_when_committed: true,
         }),
         "remove" => Request::RemoveVoter(RemoveVoter { cluster_id, voter }),
@@ -296,7 +297,7 @@ fn request(command: &str, words: &Words<'_>) -> Option<Request> {
             cluster_id,
             epoch: LeaderEpoch(words.int("epoch", 1)),
             voter,
-            endpoints: listeners(words.int("listeners", 1), words.int("port", 9093) as u16, voter.id.0),
+            endpoints: requested_endpoints(words, voter.id),
             kraft_version_min: 0,
             kraft_version_max: 1,
         }),
@@ -321,6 +322,7 @@ fn response(command: &str, words: &Words<'_>, peer: BrokerId) -> Response {
         "versions" => Response::ApiVersions {
             error: code::NONE,
             kraft_versions: Some((words.int("min", 0) as i16, words.int("max", 0) as i16)),
+            is_controller: !words.has("broker"),
         },
         "fetched" => Response::Fetch(Fetched {
             at: status,

@@ -149,6 +149,7 @@ impl Chaos {
             6 => Response::ApiVersions {
                 error: at.error,
                 kraft_versions: Some((self.int() as i16, self.int() as i16)),
+                is_controller: self.flag(),
             },
             7 => Response::AddVoter(VoterChange { error: at.error, message: None }),
             8 => {

@@ -483,3 +483,73 @@ fn a_new_endpoint_is_recorded_only_after_it_has_responded() {
         "#]],
     );
 }
+
+#[test]
+fn an_endpoint_of_the_leader_or_of_a_broker_is_not_recorded() {
+    check(
+        "start voters=1 me=1 dynamic
+         sync
+         fetch from=2 epoch=1 at=1:3
+         add voter=2 host=localhost
+         add voter=2
+         versions from=2 min=0 max=1 broker
+         add voter=2
+         versions from=2 min=0 max=1
+         sync
+         fetch from=2 epoch=1 at=1:4
+         update voter=2 at=1
+         update voter=2 host=localhost
+         update voter=2 host=127.0.0.1
+         update voter=2 host=::1
+         update voter=2 port=9092
+         versions from=2 min=0 max=1 broker
+         update voter=2 host=localhost port=9094
+         versions from=2 min=0 max=1",
+        &expect![[r#"
+            > start voters=1 me=1 dynamic
+              write quorum-state: epoch 1 leader 1 voted none
+              append at 0: epoch 1 to 3, LeaderChange by [1], KraftVersion(1), Voters [1]
+              leader of epoch 1: none
+              sync
+            > sync
+              committed to 3
+              leader of epoch 1: 1
+            > fetch from=2 epoch=1 at=1:3
+              reply 1 epoch 1 leader 1 hw 3
+            > add voter=2 host=localhost
+              reply 2 error 42 Another voter has the endpoint of the new one
+            > add voter=2
+              send 2 ApiVersions
+            > versions from=2 min=0 max=1 broker
+              reply 3 error 42 The endpoint of the new voter is not a controller listener
+            > add voter=2
+              send 2 ApiVersions
+            > versions from=2 min=0 max=1
+              append at 3: epoch 1 to 4, Voters [1, 2]
+              sync
+            > sync
+            > fetch from=2 epoch=1 at=1:4
+              committed to 4
+              reply 4 error 0 -
+              reply 5 epoch 1 leader 1 hw 4
+            > update voter=2 at=1
+              reply 6 error 7 epoch 1 leader 1
+            > update voter=2 host=localhost
+              reply 7 error 7 epoch 1 leader 1
+            > update voter=2 host=127.0.0.1
+              reply 8 error 7 epoch 1 leader 1
+            > update voter=2 host=::1
+              reply 9 error 7 epoch 1 leader 1
+            > update voter=2 port=9092
+              send 2 at port 9092 ApiVersions
+              reply 10 error 7 epoch 1 leader 1
+            > versions from=2 min=0 max=1 broker
+            > update voter=2 host=localhost port=9094
+              send 2 at port 9094 ApiVersions
+              reply 11 error 7 epoch 1 leader 1
+            > versions from=2 min=0 max=1
+              append at 4: epoch 1 to 5, Voters [1, 2]
+              sync
+        "#]],
+    );
+}

@@ -390,7 +390,11 @@ impl World {
                     self.send(node, after, Arrival::Synced { token, covers });
                 }
                 RaftEffect::Send { call, request: Request::ApiVersions, .. } => {
-                    let response = Response::ApiVersions { error: code::NONE, kraft_versions: Some((0, 1)) };
+                    let response = Response::ApiVersions {
+                        error: code::NONE,
+                        kraft_versions: Some((0, 1)),
+                        is_controller: true,
+                    };
                     self.send(node, 5 * MS, Arrival::Response { call, response });
                 }
                 RaftEffect::Send { to, call, request } => {
