@@ -4,10 +4,17 @@
 //! header declares, but touches only as much as it outputs. So a bomb's memory is bounded by the smaller of
 //! budget and window. `Scratch::trim` frees a large window.
 
-use zstd::zstd_safe::{CCtx, CParameter, DCtx, InBuffer, OutBuffer, ResetDirective, compress_bound};
+use zstd::zstd_safe::{
+    CCtx, CParameter, DCtx, InBuffer, OutBuffer, ResetDirective, compress_bound, get_frame_content_size,
+};
 
 use crate::compress::DecompressError;
 use crate::compress::decompressor::{CHUNK_SIZE, Chunk};
+
+/// The largest window that the library accepts when it streams.
+const WINDOW_SIZE_MAX: u64 = 128 << 20;
+/// The output buffer of Java's consumer.
+const JAVA_BUFFER_SIZE: usize = 16 << 10;
 
 /// A reusable decompression context.
 pub struct Context(DCtx<'static>);
@@ -46,11 +53,24 @@ impl ZstdState {
         let out = chunk.writable(CHUNK_SIZE);
         let mut filled = 0;
         while filled < CHUNK_SIZE && (self.in_frame || !input.is_empty()) {
-            if is_strict && !self.in_frame && has_oversized_window(input) {
-                return Err(DecompressError::Corrupt);
+            let mut end = CHUNK_SIZE;
+            // The library ignores the window if the declared content fits the output buffer, which is smaller
+            // in Java's consumer than here.
+            if is_strict
+                && !self.in_frame
+                && let Some(window_size) = window_size(input)
+            {
+                if window_size > WINDOW_SIZE_MAX {
+                    return Err(DecompressError::Corrupt);
+                }
+                if window_size < CHUNK_SIZE as u64 && declares_more_than(window_size, input) {
+                    end = CHUNK_SIZE.min(filled + JAVA_BUFFER_SIZE);
+                    // A used context may have a larger window, in which a match reaches further back.
+                    *context = Context::default();
+                }
             }
             let mut source = InBuffer::around(input);
-            let mut sink = OutBuffer::around(&mut out[filled..]);
+            let mut sink = OutBuffer::around(&mut out[filled..end]);
             let hint =
                 context.0.decompress_stream(&mut sink, &mut source).map_err(|_| DecompressError::Corrupt)?;
             let read = source.pos();
@@ -72,14 +92,16 @@ impl ZstdState {
     }
 }
 
-/// Whether the frame declares a window above 128 MiB (RFC 8878, 3.1.1.1). The library does not check that if
-/// the declared content fits the output buffer, which is smaller in Java's consumer than here.
-fn has_oversized_window(frame: &[u8]) -> bool {
+/// The size in the frame's window descriptor, if it has one (RFC 8878, 3.1.1.1.2).
+fn window_size(frame: &[u8]) -> Option<u64> {
     const SINGLE_SEGMENT: u8 = 0x20;
-    /// An exponent of 17 above 1 KiB, and no mantissa.
-    const WINDOW_MAX: u8 = 17 << 3;
-    let &[0x28, 0xb5, 0x2f, 0xfd, descriptor, window, ..] = frame else { return false };
-    descriptor & SINGLE_SEGMENT == 0 && window > WINDOW_MAX
+    let &[0x28, 0xb5, 0x2f, 0xfd, descriptor, window, ..] = frame else { return None };
+    let base = 1024u64 << (window >> 3);
+    (descriptor & SINGLE_SEGMENT == 0).then_some(base + base / 8 * u64::from(window & 7))
+}
+
+fn declares_more_than(size: u64, frame: &[u8]) -> bool {
+    matches!(get_frame_content_size(frame), Ok(Some(content_size)) if content_size > size)
 }
 
 /// Appends one frame, its content size in the header, so that a reader reserves no more than it needs.

@@ -18,7 +18,10 @@ fn plain(value: &[u8]) -> Vec<u8> {
 /// Whether a Produce may have `payload` in the place of the records of `plain`, with or without
 /// recompression.
 fn is_accepted(plain: &[u8], codec: Codec, payload: &[u8]) -> bool {
-    let scratch = &mut Scratch::new();
+    is_accepted_with(&mut Scratch::new(), plain, codec, payload)
+}
+
+fn is_accepted_with(scratch: &mut Scratch, plain: &[u8], codec: Codec, payload: &[u8]) -> bool {
     let mut read = Vec::new();
     assert_eq!(decompress(codec, 2, payload, 1 << 20, scratch, &mut read), Ok(()));
     assert!(read == plain[BATCH_OVERHEAD..], "a stored batch is readable");
@@ -123,6 +126,55 @@ fn zstd_window_above_128_mib_is_rejected_in_any_frame_whatever_its_content_size(
         for windows in [[window, limit], [limit, window]] {
             let frames = [frame(windows[0], first), frame(windows[1], second)].concat();
             assert_eq!(is_accepted(&plain, Codec::Zstd, &frames), expected, "{windows:?}");
+        }
+    }
+}
+
+/// A frame that declares its content size. It has raw blocks, and one match at `at` that reaches `distance`
+/// bytes back.
+fn zstd_frame(window: u8, content: &[u8], at: usize, distance: u16) -> Vec<u8> {
+    const RAW: u32 = 0;
+    const LAST: u32 = 1;
+    const COMPRESSED: u32 = 4;
+    const MATCH_SIZE: usize = 32;
+    let mut frame = vec![0x28, 0xb5, 0x2f, 0xfd, 0x80, window];
+    frame.extend((content.len() as u32).to_le_bytes());
+    let mut block = |kind: u32, bytes: &[u8]| {
+        frame.extend(&((bytes.len() as u32) << 3 | kind).to_le_bytes()[..3]);
+        frame.extend(bytes);
+    };
+    content[..at].chunks(1024).for_each(|bytes| block(RAW, bytes));
+    // No literals and one sequence, whose three codes are given as RLE. The bit stream has only the offset.
+    let offset = distance + 3;
+    let codes = [0, 1, 0x54, 0, offset.ilog2() as u8, MATCH_SIZE as u8 - 3];
+    let bits = &offset.to_le_bytes()[..=offset.ilog2() as usize / 8];
+    block(COMPRESSED, &[&codes[..], bits].concat());
+    content[at + MATCH_SIZE..].chunks(1024).for_each(|bytes| block(RAW, bytes));
+    block(LAST, &[]);
+    frame
+}
+
+#[test]
+fn zstd_match_beyond_the_window_is_rejected_if_the_content_exceeds_the_buffer_of_java() {
+    const KIB_1: u8 = 0;
+    const KIB_16: u8 = 4 << 3;
+    for (size, window, distance, expected) in [
+        (24_000, KIB_1, 12_000, false),
+        (60_000, KIB_1, 12_000, false),
+        (24_000, KIB_1, 1_000, true),
+        (24_000, KIB_16, 12_000, true),
+        (16_000, KIB_1, 12_000, true),
+    ] {
+        let plain = plain(&vec![7; size]);
+        let frame = zstd_frame(window, &plain[BATCH_OVERHEAD..], 15_000, distance);
+        // An earlier batch leaves the context with a large window.
+        let used = &mut Scratch::new();
+        let mut earlier = Vec::new();
+        compress(Compression::new(Codec::Zstd), &vec![7; 200_000], &mut earlier);
+        decompress(Codec::Zstd, 2, &earlier, 1 << 20, used, &mut Vec::new()).unwrap();
+        for scratch in [&mut Scratch::new(), used] {
+            let is_accepted = is_accepted_with(scratch, &plain, Codec::Zstd, &frame);
+            assert_eq!(is_accepted, expected, "{size} bytes, window {window}, distance {distance}");
         }
     }
 }
