@@ -131,7 +131,7 @@ pub fn alter_client_metrics(
     existing: &Props,
     changes: Changes<'_>,
 ) -> Result<Writes, ConfigError> {
-    alter(&keys::CLIENT_METRICS, existing, changes, |after| client_metrics::check(name, after))
+    alter(&keys::CLIENT_METRICS, existing, changes, |after| client_metrics::check(name, existing, after))
 }
 
 fn alter(
@@ -177,7 +177,8 @@ pub fn alter_broker(
             .filter_map(|(key, value)| Some(((*key).to_string(), (*value)?.to_string())))
             .collect(),
     };
-    check_broker(file, layers, scope, &new).map_err(|error| error.with_code(Code::InvalidRequest))?;
+    check_broker(file, layers, scope, current, &new)
+        .map_err(|error| error.with_code(Code::InvalidRequest))?;
     alter_other_broker(elr, scope, existing, changes)
 }
 
@@ -222,7 +223,13 @@ fn check_broker_op(change: &Change<'_>) -> Result<(), ConfigError> {
     }
 }
 
-fn check_broker(file: &StaticConfig, layers: &Layers, scope: Scope, new: &Props) -> Result<(), ConfigError> {
+fn check_broker(
+    file: &StaticConfig,
+    layers: &Layers,
+    scope: Scope,
+    current: &Props,
+    new: &Props,
+) -> Result<(), ConfigError> {
     let reject_matching = |is_wrong: fn(&str) -> bool, words: &str| {
         let mut wrong: Vec<&str> = new.keys().map(String::as_str).filter(|name| is_wrong(name)).collect();
         let buckets = buckets_grown_to(wrong.len());
@@ -240,8 +247,9 @@ fn check_broker(file: &StaticConfig, layers: &Layers, scope: Scope, new: &Props)
     for (name, text) in new {
         let Some(key) = dynamic_key(name) else { continue };
         // A dynamic broker config rejects duplicate list elements, whereas static configs and topic configs
-        // drop them.
-        if matches!(key.rule, Rule::List { .. }) && has_duplicates(split_list(text)) {
+        // drop them. Another release may have stored some.
+        let is_changed = current.get(name) != Some(text);
+        if is_changed && matches!(key.rule, Rule::List { .. }) && has_duplicates(split_list(text)) {
             let why = format!("Configuration '{}' values must not be duplicated.", key.name);
             return Err(ConfigError::invalid_config(why));
         }

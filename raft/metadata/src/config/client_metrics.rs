@@ -38,7 +38,7 @@ impl ClientMetricsConfig {
 }
 
 /// Validates the complete configs of a subscription.
-pub(super) fn check(name: &str, after: &Props) -> Result<(), ConfigError> {
+pub(super) fn check(name: &str, existing: &Props, after: &Props) -> Result<(), ConfigError> {
     if name.is_empty() {
         return Err(ConfigError::invalid_request("Subscription name can't be empty"));
     }
@@ -51,6 +51,10 @@ pub(super) fn check(name: &str, after: &Props) -> Result<(), ConfigError> {
         return Err(ConfigError::invalid_request(format!(
             "Invalid value {interval} for interval.ms, interval must be between 100 and 3600000 (1 hour)"
         )));
+    }
+    // A later release may have stored patterns that are invalid here.
+    if after.get("match") == existing.get("match") {
+        return Ok(());
     }
     for pattern in settings.read::<Vec<String>>("match") {
         if !is_pattern(&pattern) {

@@ -455,6 +455,21 @@ fn a_stored_invalid_slow_request_threshold_is_ignored_and_blocks_no_other_change
     assert_eq!(slow_requests::threshold_ms(&layers.originals), 7);
 }
 
+#[test]
+fn a_stored_list_with_a_duplicate_blocks_no_other_change() {
+    let file = load("-");
+    let stored = props("log.cleanup.policy=delete,delete");
+    let layers = Layers::resolve(&file, &stored, &stored);
+    for scope in [Scope::Cluster, Scope::Broker] {
+        let is_accepted = |text: &str| {
+            alter::alter_broker(&file, &layers, false, scope, &stored, Changes::Incremental(&changes(text)))
+                .is_ok()
+        };
+        let texts = ["log.retention.ms=5", "log.cleanup.policy=delete", "log.cleanup.policy=compact,compact"];
+        assert_eq!(texts.map(is_accepted), [true, true, false]);
+    }
+}
+
 /// KAFKA-19851. Kafka 3 has stored keys that are gone, and Kafka 4.5 stores keys and values that are new.
 #[test]
 fn stored_configs_of_other_releases_do_not_block_a_change() {
@@ -486,6 +501,7 @@ fn stored_configs_of_other_releases_do_not_block_a_change() {
         (group, "share.isolation.level=later"),
         (group, "errors.deadletterqueue.topic.name=dead letters"),
         ((ResourceKind::CLIENT_METRICS, "interval.ms=1000"), "later.key=1"),
+        ((ResourceKind::CLIENT_METRICS, "interval.ms=1000"), "match=client_id=a=b"),
     ] {
         assert_eq!(alter(kind, stored, change).map(|writes| writes.len()), Ok(1), "{stored}");
         assert!(alter(kind, "-", stored).is_err(), "{stored} cannot be set");
