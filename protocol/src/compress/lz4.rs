@@ -119,7 +119,7 @@ fn block(
     } else {
         let writable = chunk.writable(block_size_max.min(size * RATIO_MAX));
         let written = lz4_flex::block::decompress_into(bytes, writable).ok()?;
-        // Java's reader takes a block without output for a byte of data.
+        // Java's reader takes a block without output for the end of the stream.
         if is_strict && (written == 0 || !lz4_end::is_valid(bytes, &writable[..written], block_size_max)) {
             return None;
         }
