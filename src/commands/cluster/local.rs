@@ -8,9 +8,9 @@
 
 use super::resize::resize;
 use super::secure::{self, CLIENT_FILE, Secrets};
-use super::stop;
+use super::{dirs, stop};
 use crate::admin::console_view::{PEERS, SECRET};
-use crate::format::{FormatArgs, Plan};
+use crate::format::FormatArgs;
 use crate::node::supervisor::Probe;
 use crate::node::{daemon, signal};
 use crate::settings::{self, Settings};
@@ -344,6 +344,7 @@ fn prepare(spec: &ClusterOptions, dir: &Path) -> Result<Vec<PathBuf>, String> {
             ));
         }
         let first = load(&found[0], &[])?;
+        dirs::check_identity(&found[0], &first)?;
         let is_elsewhere = |data: &&PathBuf| {
             data.ends_with(Path::new(found[0].file_name().unwrap_or_default()).join("data"))
                 && found[0].join("data").exists()
@@ -413,10 +414,9 @@ fn first_id(spec: &ClusterOptions, count: u16) -> Result<i32, String> {
 /// Writes the nodes' folders into the empty `dir`, and formats their directories.
 fn create(spec: &ClusterOptions, dir: &Path, layout: &Layout) -> Result<(), String> {
     let failed = |error: std::io::Error| format!("{}: {error}", spec.dir);
-    let mut rng = os::rng();
     File::create(dir.join(INCOMPLETE)).map_err(failed)?;
     let secrets = spec.is_secure.then(|| Secrets::create(dir)).transpose()?;
-    let cluster_id = Uuid::random(&mut rng).to_string();
+    let cluster_id = Uuid::random(&mut os::rng()).to_string();
     let add_scram = secrets.iter().flat_map(Secrets::users).collect();
     let args = FormatArgs { cluster_id, add_scram, ..FormatArgs::default() };
     let peers = peer_properties(layout, spec.is_secure)?;
@@ -432,7 +432,13 @@ fn create(spec: &ClusterOptions, dir: &Path, layout: &Layout) -> Result<(), Stri
             std::fs::write(folder.join(FILE), text).map_err(failed)?;
         }
         let settings = load(&folder, &spec.overrides)?;
-        Plan::new(&args, &settings, &mut rng)?.run(&mut rng, os::wall_clock(), &mut std::io::sink())?;
+        if spec.overridden(&DIR_KEYS).is_some() {
+            dirs::write_identity(&folder, &args.cluster_id)?;
+        }
+        dirs::format(&args, &settings)?;
+        if spec.is_secure && settings.config.node.is_controller {
+            dirs::protect_metadata(&settings)?;
+        }
     }
     std::fs::remove_file(dir.join(INCOMPLETE)).map_err(failed)
 }

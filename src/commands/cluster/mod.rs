@@ -3,6 +3,7 @@
 //! `start`, `stop` and `recover` work on directories and are implemented here. The subcommands for a
 //! running cluster are in `tools::commands::maintenance`.
 
+mod dirs;
 mod local;
 mod recover;
 mod resize;

@@ -2,6 +2,7 @@
 //!
 //! It finds them by their locks, which end with a process, so there is no pid file that could be stale.
 
+use super::dirs::check_identity;
 use super::local::{POLL_INTERVAL, STOP_REQUEST, existing_folders, is_running, load};
 use crate::format::log_dirs::LogDirs;
 use crate::node::STOP_TIMEOUT;
@@ -45,7 +46,8 @@ pub(super) fn terminate(folders: &[PathBuf], is_controller: bool) -> usize {
         let has_role = node.is_some_and(|it| it.is_controller) == is_controller;
         // A folder's own data comes first: the file of a copied folder names that of its original.
         let own = Some(folder.join("data")).filter(|data| data.exists());
-        let data = own.or_else(|| Some(PathBuf::from(&node?.metadata_log_dir)))?;
+        let owned = settings.as_ref().filter(|it| check_identity(folder, it).is_ok());
+        let data = own.or_else(|| Some(PathBuf::from(&owned?.config.node.metadata_log_dir)))?;
         LogDirs::holder(&data).filter(|_| has_role)
     };
     let pids = Vec::from_iter(folders.iter().filter_map(pid));

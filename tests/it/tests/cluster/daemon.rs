@@ -322,3 +322,73 @@ fn a_cluster_that_is_stopping_is_killed_when_its_folder_goes() {
     std::fs::remove_dir_all(job.0.join("c")).unwrap();
     wait_until("no process is left", || job.pids("/c").is_empty());
 }
+
+#[test]
+fn a_copy_neither_stops_nor_uses_the_overridden_dirs_of_its_original() {
+    for key in ["log.dirs", "metadata.log.dir"] {
+        let job = Job::new();
+        let top = job.0.path().display();
+        let server = job.start(&format!("-n 1 --override {key}={top}/logs"))[0];
+        job.stop();
+        let mut copy = Command::new("cp");
+        assert!(copy.arg("-a").arg(job.0.join("c")).arg(job.0.join("copy")).status().unwrap().success());
+        let error = corelog(&format!("cluster start -daemon --dir {top}/copy")).unwrap_err();
+        assert!(error.contains("copied or moved"), "{error}");
+        std::os::unix::fs::symlink("c", job.0.join("c-link")).unwrap();
+        corelog(&format!("cluster start -daemon --dir {top}/c-link")).unwrap();
+        corelog(&format!("cluster stop --dir {top}/copy")).unwrap();
+        assert_eq!(brokers_count(server), 1);
+        job.stop();
+    }
+}
+
+#[test]
+fn an_old_folder_neither_stops_nor_uses_a_new_cluster_in_its_log_dirs() {
+    let old = Job::new();
+    let logs = old.0.join("logs");
+    let options = format!("-n 1 --override log.dirs={}", logs.display());
+    old.start(&options);
+    old.stop();
+    std::fs::remove_dir_all(&logs).unwrap();
+    let new = Job::new();
+    let server = new.start(&options)[0];
+    old.stop();
+    assert_eq!(brokers_count(server), 1);
+    new.stop();
+    let error = old.run("start -daemon").unwrap_err();
+    assert!(error.contains("belongs to another cluster"), "{error}");
+
+    // A folder of 0.9.0 has no such file.
+    std::fs::remove_file(new.0.join("c/node-1/identity")).unwrap();
+    new.start("");
+    new.stop();
+    new.restart(1);
+    new.stop();
+}
+
+#[test]
+fn a_secured_metadata_log_outside_the_folder_is_private() {
+    use std::os::unix::fs::PermissionsExt;
+    for key in ["log.dirs", "metadata.log.dir"] {
+        let job = Job::new();
+        job.start(&format!("-n 1 --secure --override {key}={}", job.0.join("logs").display()));
+        job.stop();
+        let log = job.0.join("logs/__cluster_metadata-0").metadata().unwrap();
+        assert_eq!(log.permissions().mode() & 0o777, 0o700);
+    }
+}
+
+#[test]
+fn a_creation_that_fails_for_one_log_dir_formats_no_other() {
+    let job = Job::new();
+    let top = job.0.path().display();
+    job.0.file("file", "");
+    let options = format!("-n 1 --override log.dirs={top}/a,{top}/c/logs/b");
+    for bad in [&format!("{top}/file"), &format!("{top}/file/logs"), "/proc/logs", "/proc"] {
+        let error = job.run(&format!("start -daemon --port 0 {options},{bad}")).unwrap_err();
+        assert!(error.contains(&format!("cannot write to {bad}")), "{error}");
+        assert!(!job.0.join("a").exists() && !job.0.join("c").exists());
+    }
+    job.start(&options);
+    job.stop();
+}
