@@ -133,8 +133,13 @@ mod tests {
         }
         let offsets = steps.iter().map(|it| it.0).sum();
         let bytes = steps.iter().map(|it| it.1).sum();
-        let growth =
-            Growth { partition: ("t".to_owned(), 0), leader: 1, offsets: 0..offsets, bytes: Some(bytes) };
+        let growth = Growth {
+            partition: ("t".to_owned(), 0),
+            leader: 1,
+            leader_epoch: 0,
+            offsets: 0..offsets,
+            bytes: Some(bytes),
+        };
         (growth, [("t".to_owned(), steps)].into())
     }
 

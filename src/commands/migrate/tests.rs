@@ -464,8 +464,13 @@ fn a_zookeeper_broker_is_found_without_any_permission() {
 
 #[test]
 fn samples_follow_the_records() {
-    let growth =
-        |index, offsets, bytes| Growth { partition: ("t".to_owned(), index), leader: 1, offsets, bytes };
+    let growth = |index, offsets, bytes| Growth {
+        partition: ("t".to_owned(), index),
+        leader: 1,
+        leader_epoch: 0,
+        offsets,
+        bytes,
+    };
     let growths = [growth(0, 10..310, Some(300 * 170)), growth(1, 0..100, None)];
     let points: Vec<_> =
         workload::points(&growths, 4).iter().map(|(it, offset)| (it.partition.1, *offset)).collect();

@@ -16,8 +16,10 @@ use kafka_client::consumer::Fetched;
 use kafka_client::failure::Exception;
 use protocol::client::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest};
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
-use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use protocol::client::metadata::MetadataRequest;
+use protocol::client::offset_for_leader_epoch::{
+    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
 use protocol::compress::Codec;
 use protocol::enums::AclOperation;
 use protocol::records::Batches;
@@ -33,8 +35,6 @@ const FETCH_VERSION_MAX: i16 = 12;
 const POLL_POINTS: usize = 8;
 const POLL_PAUSE: Duration = Duration::from_millis(1);
 const POLL_TIME_MAX: Duration = Duration::from_secs(2);
-/// With this replica id, ListOffsets returns the log end offset, which advances by one batch at a time.
-const DEBUGGING_CONSUMER: i32 = -2;
 const GROUPS_MAX: usize = 500;
 /// `corelog bench` has a thread for each client. More topics become more partitions.
 const TOPICS_MAX: usize = 100;
@@ -46,6 +46,7 @@ const PRODUCER_BYTES_PER_SECOND: f64 = 20e6;
 pub struct Growth {
     pub partition: PartitionName,
     pub leader: i32,
+    pub leader_epoch: i32,
     pub offsets: std::ops::Range<i64>,
     /// `None` if the size is unknown or has shrunk, or retention has deleted from the log.
     pub bytes: Option<i64>,
@@ -196,7 +197,13 @@ impl Snapshot {
             let sizes = self.sizes.get(&replica).zip(first.sizes.get(&replica));
             let bytes =
                 sizes.map(|(now, before)| now.saturating_sub(*before)).filter(|bytes| is_whole && *bytes > 0);
-            Some(Growth { partition: replica.1, leader: state.leader, offsets, bytes })
+            Some(Growth {
+                partition: replica.1,
+                leader: state.leader,
+                leader_epoch: state.leader_epoch,
+                offsets,
+                bytes,
+            })
         });
         growths.filter(|it| it.offsets.start >= 0 && !it.offsets.is_empty()).collect()
     }
@@ -403,8 +410,8 @@ fn poll_steps(cluster: &mut Cluster, growths: &[Growth], time: Duration) -> Step
         let began = Instant::now();
         let mut ends = Vec::new();
         while began.elapsed() < time && !silent.contains(&growth.leader) {
-            let poll = |connection: &mut Connection| poll_end(connection, &growth.partition);
-            let Ok(end) = cluster.call("listOffsets", Route::Live(growth.leader), poll) else {
+            let poll = |connection: &mut Connection| poll_end(connection, growth);
+            let Ok(end) = cluster.call("offsetForLeaderEpoch", Route::Live(growth.leader), poll) else {
                 silent.insert(growth.leader);
                 break;
             };
@@ -419,16 +426,21 @@ fn poll_steps(cluster: &mut Cluster, growths: &[Growth], time: Duration) -> Step
 }
 
 /// A log's end offset and its size; `None` if a batch arrived between the requests for them.
-fn poll_end(
-    connection: &mut Connection,
-    (topic, index): &PartitionName,
-) -> Result<Option<(i64, i64)>, client::Error> {
-    let wanted = ListOffsetsPartition { partition_index: *index, timestamp: LATEST, ..Default::default() };
-    let topics = vec![ListOffsetsTopic { name: topic.as_str().into(), partitions: vec![wanted] }];
-    let request = ListOffsetsRequest { replica_id: DEBUGGING_CONSUMER, topics, ..Default::default() };
+///
+/// The current leader epoch ends at the log end offset, and asking for that needs only Describe. ListOffsets
+/// gives such a user the high watermark, which lags behind the size.
+fn poll_end(connection: &mut Connection, growth: &Growth) -> Result<Option<(i64, i64)>, client::Error> {
+    let (topic, index) = &growth.partition;
+    let wanted = OffsetForLeaderPartition {
+        partition: *index,
+        current_leader_epoch: growth.leader_epoch,
+        leader_epoch: growth.leader_epoch,
+    };
+    let topics = vec![OffsetForLeaderTopic { topic: topic.as_str().into(), partitions: vec![wanted] }];
+    let request = OffsetForLeaderEpochRequest { replica_id: -1, topics };
     let read_end = |connection: &mut Connection| {
         let response = connection.call_highest(&request)?;
-        let end = response.topics.iter().flat_map(|it| &it.partitions).map(|it| it.offset).next();
+        let end = response.topics.iter().flat_map(|it| &it.partitions).map(|it| it.end_offset).next();
         end.filter(|end| *end >= 0).ok_or(client::Error::Missing("offset"))
     };
     let end = read_end(connection)?;

@@ -151,3 +151,53 @@ fn migrate_check_writes_a_workload_that_bench_runs() {
     let output = node.folder().join("run");
     node.tool(&format!("bench {} --duration 1s --warmup 0 --output {}", file.display(), output.display()));
 }
+
+#[test]
+fn a_user_with_only_describe_gets_the_record_size_without_batch_headers() {
+    let login = "org.apache.kafka.common.security.plain.PlainLoginModule required";
+    let mut node = Node::up(
+        "migrate",
+        &[
+            (
+                "listener.security.protocol.map",
+                "PLAINTEXT:PLAINTEXT,EXTERNAL:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+            ),
+            ("sasl.enabled.mechanisms", "PLAIN"),
+            ("listener.name.external.plain.sasl.jaas.config", &format!("{login} user_checker=\"hunter2\";")),
+            ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+            ("super.users", "User:ANONYMOUS"),
+        ],
+    );
+    node.tool("topics --create --topic orders --partitions 1");
+    node.wait_for_leaders("orders", 1);
+    node.tool(
+        "acls --add --allow-principal User:checker --operation Describe --operation DescribeConfigs --cluster \
+         --topic *",
+    );
+    let client = format!(
+        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n\
+         sasl.jaas.config={login} username=\"checker\" password=\"hunter2\";\n"
+    );
+    let client = node.folder().file("checker.properties", &client);
+    let load = format!(
+        "producer-perf-test --bootstrap-server {} --topic orders --throughput 100 --record-size 20 \
+         --num-records 100000 --command-property linger.ms=0",
+        node.address()
+    );
+    let _load =
+        Process::start(Command::new(it::binary()).args(load.split_whitespace()).stdout(Stdio::null()));
+    let file = node.folder().join("observed.yaml");
+    let check = format!(
+        "migrate check --bootstrap-server {} --command-config {} --workload {} --workload-seconds 3",
+        node.external(),
+        client.display(),
+        file.display()
+    );
+    // A busy machine distorts a short watch. With a batch header for each record, the size would be 81.
+    eventually("the size is near 20", || {
+        let _ = corelog(&check);
+        let workload = std::fs::read_to_string(&file).ok()?;
+        let size: u32 = workload.lines().find_map(|it| it.strip_prefix("messageSize: "))?.parse().ok()?;
+        (workload.contains("Estimated from the growth") && (15..=30).contains(&size)).then_some(())
+    });
+}
