@@ -29,7 +29,7 @@ pub struct MemberFields {
 pub struct Cause {
     reason: &'static str,
     member: Option<MemberFields>,
-    /// The reason that the client gave in its JoinGroup or LeaveGroup (KIP-800).
+    /// The reason that the client gave in its JoinGroup or LeaveGroup (KIP-800). It may name topics.
     client_reason: Option<String>,
 }
 
@@ -64,7 +64,10 @@ impl Cause {
             Some(member) => member.add_to(event),
             None => event,
         };
-        event.maybe_with("client.reason", self.client_reason.as_ref())
+        match &self.client_reason {
+            Some(reason) => event.with_topics("client.reason", reason),
+            None => event,
+        }
     }
 }
 
@@ -196,7 +199,11 @@ mod tests {
         let key =
             protocol::group::offset_commit::OffsetCommitKey { topic: "private".into(), ..Default::default() };
         let tombstones = [Record::OffsetCommit(key, None)];
+        let cause = Cause::new(JOINED).with_client_reason(Some("assigning private-0 failed"));
         for event in [
+            rebalance_started("g", CLASSIC, 1, &cause),
+            member_left("g", &cause),
+            member_replaced("g", "old", &cause),
             streams_group_not_ready("g", "private is missing"),
             share_offsets_deleted("g", &["private".to_owned()].into()),
             offsets_expired("g", &tombstones).unwrap(),
