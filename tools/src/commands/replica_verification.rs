@@ -1,18 +1,20 @@
 //! `kafka-replica-verification.sh`: fetches from all replicas of partitions, and reports where they differ.
 //!
 //! Each round sends one Fetch to every broker, and compares the batches up to the high watermark. While a
-//! broker is down, its partitions are not compared.
+//! broker is down, its partitions are not compared. A partition with an error is retried, and the tool exits
+//! if it may read none.
 
 use crate::cli::options::{Opt, Options};
 use crate::cli::{EarlyExit, Outcome, given};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use client::Connection;
 use kafka_client::cluster::{Cluster, Route};
+use kafka_client::failure::Exception;
 use kafka_client::{calendar, pattern, signals};
 use metadata::config::Props;
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::records::MixedBatches;
-use protocol::{ApiKey, Timestamp};
+use protocol::{ApiKey, ErrorCode, Timestamp};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -51,6 +53,8 @@ static OPTIONS: &[Opt] = &[
 const DEBUGGING_CONSUMER: i32 = -2;
 /// The last Fetch version that identifies topics by name.
 const FETCH_VERSION_MAX: i16 = 12;
+/// The shortest time of a round that verifies nothing. A broker responds to a Fetch with an error at once.
+const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
 type Key = (String, i32);
 
@@ -63,6 +67,7 @@ struct Verified {
 
 /// One replica's Fetch result in a round.
 struct Fetched {
+    error_code: i16,
     high_watermark: i64,
     /// The last offset, next offset and CRC of each batch.
     batches: Vec<(i64, i64, u32)>,
@@ -71,6 +76,8 @@ struct Fetched {
 struct Verification {
     partitions: BTreeMap<Key, Verified>,
     connections: BTreeMap<i32, Connection>,
+    /// The errors that have been reported, by topic.
+    warned: BTreeSet<(String, i16)>,
     fetch_size: i32,
     wait_ms: i32,
 }
@@ -116,6 +123,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let mut verification = Verification {
         partitions,
         connections: BTreeMap::new(),
+        warned: BTreeSet::new(),
         fetch_size: options.number("fetch-size")?.unwrap_or_default(),
         wait_ms: options.number("max-wait-ms")?.unwrap_or_default(),
     };
@@ -148,6 +156,7 @@ impl Verification {
         cluster: &mut Cluster,
         streams: &mut Streams<'_>,
     ) -> Result<Option<(i64, Key, i64)>, EarlyExit> {
+        let began = Instant::now();
         let brokers: BTreeSet<i32> =
             self.partitions.values().flat_map(|partition| &partition.replicas).copied().collect();
         let mut fetched: BTreeMap<Key, BTreeMap<i32, Fetched>> = BTreeMap::new();
@@ -157,19 +166,50 @@ impl Verification {
                 fetched.entry(key).or_default().insert(broker, part);
             }
         }
+        self.report_errors(&fetched)?;
+        let mut has_advanced = false;
         let mut largest: Option<(i64, Key, i64)> = None;
         for (key, verified) in &mut self.partitions {
             let replicas = fetched.remove(key).unwrap_or_default();
             let end = replicas.values().map(|replica| replica.high_watermark).max().unwrap_or(-1);
+            let start = verified.offset;
             if replicas.len() == verified.replicas.len() && !compare(key, verified, &replicas, streams)? {
                 return Ok(None);
             }
+            has_advanced |= verified.offset != start;
             let lag = end - verified.offset;
             if largest.as_ref().is_none_or(|known| lag > known.0) {
                 largest = Some((lag, key.clone(), verified.offset));
             }
         }
+        if !has_advanced {
+            std::thread::sleep(RETRY_BACKOFF.saturating_sub(began.elapsed()));
+        }
         Ok(largest)
+    }
+
+    /// Warns once about each error of a topic. Fails if Read is denied for all partitions.
+    fn report_errors(&mut self, fetched: &BTreeMap<Key, BTreeMap<i32, Fetched>>) -> Result<(), Exception> {
+        let is_denied = |it: &Fetched| it.error_code == ErrorCode::TopicAuthorizationFailed.code();
+        if fetched.len() == self.partitions.len()
+            && fetched.values().flat_map(BTreeMap::values).all(is_denied)
+        {
+            let mut topics = Vec::from_iter(fetched.keys().map(|(topic, _)| topic.as_str()));
+            topics.dedup();
+            return Err(Exception::unauthorized(&topics));
+        }
+        for ((topic, index), replicas) in fetched {
+            for (broker, replica) in replicas.iter().filter(|(_, it)| it.error_code != 0) {
+                if self.warned.insert((topic.clone(), replica.error_code)) {
+                    let error = Exception::of_code(replica.error_code, None);
+                    kafka_client::warning::warn(&format!(
+                        "cannot fetch {topic}-{index} from broker {broker}; retrying. {}",
+                        error.message()
+                    ));
+                }
+            }
+        }
+        Ok(())
     }
 
     fn fetch(&mut self, cluster: &mut Cluster, broker: i32) -> Vec<(Key, Fetched)> {
@@ -224,7 +264,11 @@ impl Verification {
                     let last = batch.last_offset().0;
                     (last, last + 1, checksum(&batch))
                 });
-                let fetched = Fetched { high_watermark: row.high_watermark, batches: batches.collect() };
+                let fetched = Fetched {
+                    error_code: row.error_code,
+                    high_watermark: row.high_watermark,
+                    batches: batches.collect(),
+                };
                 found.push(((topic.topic.to_string(), row.partition_index), fetched));
             }
         }

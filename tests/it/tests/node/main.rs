@@ -25,6 +25,7 @@ mod preallocation;
 mod quorum_directories;
 mod quorum_node;
 mod remote_store;
+mod replica_verification;
 mod security;
 mod serving;
 mod start_and_stop;
