@@ -77,7 +77,7 @@ pub fn run_pass<M: Machine>(
     (pass.to, busiest)
 }
 
-#[inline(never)]
+#[inline(always)]
 fn run_deferred<M: Machine>(
     machine: &mut M,
     now: Now,

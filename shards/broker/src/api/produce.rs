@@ -21,7 +21,7 @@
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes, BytesMut};
-use protocol::client::produce::{NodeEndpoint, ProduceRequestView};
+use protocol::client::produce::{NodeEndpoint, ProduceRequest, ProduceRequestView};
 use protocol::compress::{Codec, Scratch};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::records::{self, BatchSummary, BatchView, Reject, Rewrite, ValidateRules};
@@ -81,10 +81,10 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 /// Applies the pending config changes of the request's topics, before its batches are validated.
 #[cold]
 fn refresh_configs(cx: &mut Cx<'_>, body: &[u8]) {
-    let Ok(request) = ProduceRequestView::decode(&mut Reader::new(body), cx.head.version) else { return };
+    // A second user of the view would keep its decoder from being inlined into every Produce.
+    let Ok(request) = ProduceRequest::decode(&mut Reader::new(body), cx.head.version) else { return };
     for topic in request.topic_data {
-        let named = topic.name.to_str().and_then(|name| cx.node.topic_named(name));
-        let id = named.map_or(topic.topic_id, |known| known.id);
+        let id = cx.node.topic_named(&topic.name).map_or(topic.topic_id, |known| known.id);
         let partitions_cx = &mut partitions::cx::Cx { now: cx.now, node: cx.node, effects: cx.effects };
         cx.partitions.refresh_config(partitions_cx, id);
     }

@@ -60,9 +60,9 @@ fn wide_fetch(shards: u16) -> (Rig, FetchRequest<'static>) {
     let mut rig = Rig::shards_of(Shape { shards, has_small_slices: true, ..Shape::default() });
     rig.topic("t", 1, PARTITIONS_COUNT);
     let mut request = fetch_from(0, 1 << 20);
-    let first = request.topics[0].partitions[0].clone();
+    let first = request.topics[0].partitions[0];
     request.topics[0].partitions =
-        (0..PARTITIONS_COUNT).rev().map(|partition| FetchPartition { partition, ..first.clone() }).collect();
+        (0..PARTITIONS_COUNT).rev().map(|partition| FetchPartition { partition, ..first }).collect();
     (rig, FetchRequest { min_bytes: 1, max_wait_ms: 10_000, ..request })
 }
 

@@ -1,7 +1,8 @@
 //! A consumer's fetch of thousands of partitions asks their owners in steps (`budget.rs`).
 //!
-//! An entry that waits for its step is like one whose owner is another shard: it is missing, and the fetch does
-//! not complete without it. A follower's fetch is never split, since its offsets acknowledge records in order.
+//! An entry that waits for its step is like one whose owner is another shard: it is missing, and the fetch
+//! does not complete without it. A follower's fetch is never split, since its offsets acknowledge records in
+//! order.
 
 use super::wait::{FetchWait, Stage};
 use super::{fetch_partition, proceed};
