@@ -9,8 +9,10 @@ use protocol::Mono;
 
 use crate::timing::trace::Span;
 
-/// What a turn may always spend.
+/// What a turn may always spend, and what it may spend at most. A turn may also be long because the host did
+/// not run it.
 const ALLOWANCE_NS: u64 = 250_000;
+const ALLOWANCE_NS_MAX: u64 = 1_000_000;
 /// The least that a step costs. The simulator's clock stands still in a turn, so there the budget counts
 /// steps.
 const STEP_NS_MIN: u64 = 500;
@@ -50,7 +52,7 @@ impl Budget {
     #[must_use]
     pub fn is_spent(&self, now: Mono) -> bool {
         let requests_ns = Span::new(self.began, now).ns().saturating_sub(self.spent_ns);
-        self.spent_ns >= self.allowance_ns.max(requests_ns / 2)
+        self.spent_ns >= (requests_ns / 2).clamp(self.allowance_ns, ALLOWANCE_NS_MAX)
     }
 }
 
@@ -81,7 +83,12 @@ mod tests {
 
     #[test]
     fn saturated_turn_spends_half_the_time_of_its_requests() {
-        assert_eq!(steps_count(4_000_000, 50_000), 40);
+        assert_eq!(steps_count(1_200_000, 50_000), 12);
+    }
+
+    #[test]
+    fn turn_that_the_host_has_interrupted_spends_a_millisecond_at_most() {
+        assert_eq!(steps_count(30_000_000, 50_000), 20);
     }
 
     #[test]
