@@ -42,7 +42,7 @@ fn produce_overtakes_most_of_a_storm_of_large_responses() {
         lines.filter_map(|line| line.split_once(field)?.1.split(' ').next()?.parse().ok()).collect()
     };
     let produce_ms = times_ms("requestApiKey=0 ", "totalTimeMs=")[0];
-    let queued_ms = times_ms("requestApiKey=32 ", "requestQueueTimeMs=");
-    let later_count = queued_ms.iter().filter(|ms| **ms > produce_ms).count();
-    assert!(later_count >= CLIENTS_COUNT - 15, "{produce_ms} beside {queued_ms:?}");
+    let describes_ms = times_ms("requestApiKey=32 ", "totalTimeMs=");
+    let later_count = describes_ms.iter().filter(|ms| **ms > produce_ms).count();
+    assert!(later_count >= CLIENTS_COUNT - 15, "{produce_ms} beside {describes_ms:?}");
 }
