@@ -62,6 +62,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             Effect::SendBytes { conn, bytes } | Effect::SendFile { conn, copy: Some(bytes), .. } => {
                 self.sockets.queue_shared(conn, bytes, now);
             }
+            Effect::SendBody { conn, bytes } => self.sockets.queue_body(conn, bytes, now),
             Effect::SendFile { conn, file, position, len, copy: None } => {
                 self.files.open(&file);
                 self.sockets.queue_file(conn, file, position, len as usize, now);

@@ -62,6 +62,8 @@ pub struct Output {
     pieces: VecDeque<Piece>,
     /// Bytes in memory that are not sent yet.
     queued: usize,
+    /// The size of the response bodies among the shared pieces.
+    bodies_size: usize,
     /// Bytes in files that are not sent yet.
     in_files: usize,
     /// The start of the file range at the front is being read into memory.
@@ -98,9 +100,9 @@ pub enum Flushed {
 }
 
 impl Output {
-    /// The size of the buffer of copied responses, which is released when the queue is empty.
+    /// The memory of copied responses and of response bodies, which is released when the queue is empty.
     pub fn size(&self) -> usize {
-        self.bytes.len()
+        self.bytes.len() + self.bodies_size
     }
 
     /// Whether more than a small response is queued.
@@ -144,6 +146,13 @@ impl Output {
         }
     }
 
+    /// Like [`Self::queue_shared`], for a buffer that counts towards [`Self::size`].
+    pub fn queue_body(&mut self, bytes: Bytes) {
+        // Earlier bodies may be sent by now, although the queue was never empty.
+        self.bodies_size = self.bodies_size.min(self.queued) + bytes.len();
+        self.queue_shared(bytes);
+    }
+
     /// Queues a range of a file.
     pub fn queue_file(&mut self, file: FileRef, position: u64, len: usize) {
         if len > 0 {
@@ -184,6 +193,7 @@ impl Output {
         if flushed == Flushed::All {
             let mut bytes = std::mem::take(&mut self.bytes);
             self.sent = 0;
+            self.bodies_size = 0;
             if bytes.capacity() > 0 && bytes.capacity() <= SPARE_SIZE_MAX && spare.len() < SPARE_COUNT_MAX {
                 bytes.clear();
                 spare.push(bytes);

@@ -394,6 +394,15 @@ impl Sockets {
         on_queued(conn, now, &mut self.to_flush);
     }
 
+    /// Queues a large response body without copying it.
+    pub fn queue_body(&mut self, id: ConnId, bytes: Bytes, now: Mono) {
+        if let Some(conn) = self.table.get(id) {
+            conn.output.queue_body(bytes);
+            self.pressure.note_queued(conn);
+            on_queued(conn, now, &mut self.to_flush);
+        }
+    }
+
     /// Queues a range of a file to be sent.
     pub fn queue_file(&mut self, id: ConnId, file: FileRef, position: u64, len: usize, now: Mono) {
         if let Some(conn) = self.table.get(id) {

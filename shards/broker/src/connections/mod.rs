@@ -557,7 +557,7 @@ impl Connections {
         }
         connection.send_since(conn, from, effects);
         connection.unsent += body.len();
-        effects.push(Effect::SendBytes { conn, bytes: body });
+        effects.push(Effect::SendBody { conn, bytes: body });
         self.timing.finish(conn, connection, Mono::NEVER);
         connection.end_first();
         connection.maybe_close(conn, effects);

@@ -53,6 +53,11 @@ pub enum Effect {
         conn: ConnId,
         bytes: Bytes,
     },
+    /// Like `SendBytes`, for a response body that no other budget covers. It counts as an unsent response.
+    SendBody {
+        conn: ConnId,
+        bytes: Bytes,
+    },
     /// The next `Dial` prefers another address of the host than this connection's.
     DemoteAddress(ConnId),
     /// Closes the connection once its queue has been sent.

@@ -555,7 +555,9 @@ impl RunningNode {
                 self.trace.add_bytes(&sent);
                 net.queue(queue, conn_of(net, conn), Piece::Memory(sent));
             }
-            Effect::SendBytes { conn, bytes } => net.queue(queue, conn_of(net, conn), Piece::Shared(bytes)),
+            Effect::SendBytes { conn, bytes } | Effect::SendBody { conn, bytes } => {
+                net.queue(queue, conn_of(net, conn), Piece::Shared(bytes))
+            }
             Effect::SendFile { conn, file, position, len, copy: Some(copy) } => {
                 assert_eq!(copy.len(), len as usize);
                 self.check_tail(&file, position, &copy);
