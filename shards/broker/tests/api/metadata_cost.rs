@@ -125,6 +125,10 @@ fn produce(number: u32, acks: i16) -> ProduceRequest<'static> {
 #[test]
 fn a_changed_topic_default_reaches_every_topic_over_several_turns() {
     let mut rig = with_topics(200);
+    // The simulator's clock stands still in a turn, so all of these would fit in an ordinary budget.
+    rig.shape.has_small_slices = true;
+    rig.restart();
+    rig.pass(100);
     rig.apply(&[config(Resource::cluster(), "message.max.bytes", "500"), Record::RemoveTopic { id: id(0) }]);
     let before = rig.running().turns;
     rig.pass(20);
