@@ -103,6 +103,8 @@ pub struct Buffers {
     free: Vec<Buffer>,
     /// Buffers that had outstanding slices at the last check.
     lent: VecDeque<Buffer>,
+    /// The length of `lent` after the last [`Self::collect`].
+    collected_len: usize,
     free_bytes: usize,
     /// This core's part of the budget's `used` and `unsent`.
     used: usize,
@@ -123,7 +125,7 @@ const LARGE_FREE_BYTES_MAX: usize = 64 << 20;
 const IDLE_BYTES_MAX: usize = 256 << 10;
 /// Unsent responses may use this many bytes, plus the part of the memory budget that requests are not using.
 const UNSENT_BYTES_ALLOWANCE: u64 = 32 << 20;
-/// Lent buffers checked per call, so that a turn never scans a long list.
+/// Lent buffers checked per call beyond the newly lent ones, so that a turn never scans a long list.
 const RECLAIM_CHECKS_MAX: usize = 32;
 /// A core claims the overdraft after this long without it, for each core that waits. The overdraft is unused
 /// until the claimant's next retry, so claims must be rare.
@@ -137,6 +139,7 @@ impl Buffers {
         Self {
             free: Vec::new(),
             lent: VecDeque::new(),
+            collected_len: 0,
             free_bytes: 0,
             used: 0,
             unsent: 0,
@@ -199,10 +202,13 @@ impl Buffers {
 
     /// Reclaims buffers whose slices have all been dropped. Called once a turn.
     pub fn collect(&mut self) {
-        for _ in 0..self.lent.len().min(RECLAIM_CHECKS_MAX) {
+        // With fewer checks than a turn lends buffers, the list would grow until the budget is used up.
+        let new_count = self.lent.len().saturating_sub(self.collected_len);
+        for _ in 0..self.lent.len().min(new_count + RECLAIM_CHECKS_MAX) {
             let Some(buffer) = self.lent.pop_front() else { break };
             self.give(buffer);
         }
+        self.collected_len = self.lent.len();
     }
 
     /// Frees the buffers that have not been used since the last call.
@@ -403,6 +409,25 @@ mod tests {
         assert_eq!(again.bytes.as_ptr(), memory);
         assert_eq!(again.bytes.capacity(), 16 << 10);
         assert_eq!(budget.used(), 16 << 10);
+    }
+
+    #[test]
+    fn turns_with_many_connections_reuse_their_buffers() {
+        let budget = Budget::new(1 << 30);
+        let mut buffers = Buffers::new(budget.clone());
+        for _ in 0..20 {
+            let mut frames = Vec::new();
+            for _ in 0..100 {
+                let mut buffer = buffers.take(16 << 10);
+                buffer.bytes.extend_from_slice(&[7; 100]);
+                frames.push(buffer.bytes.split());
+                buffers.give(buffer);
+            }
+            drop(frames);
+            buffers.collect();
+        }
+        assert_eq!(buffers.lent_count(), 0);
+        assert!(budget.used() <= 100 * (16 << 10));
     }
 
     #[test]
