@@ -121,7 +121,7 @@ pub fn count_of(value: Value<'_>) -> i64 {
     match value {
         Value::Int(count) | Value::Scaled(count, _) => count,
         Value::Histogram(spread, _) => spread.count() as i64,
-        Value::Float(_) | Value::Usage(_) | Value::Word(_) => 0,
+        Value::Buckets(_) | Value::Float(_) | Value::Usage(_) | Value::Word(_) => 0,
     }
 }
 

@@ -1,7 +1,7 @@
 //! Renders the node's metrics and client telemetry in Prometheus's text format.
 //!
-//! A histogram becomes a summary: quantiles over the last minutes, if there is an earlier view, and a total
-//! count. Version 1 of the JMX exporter renamed the count, so it has both names here.
+//! A histogram of Kafka's becomes a summary: quantiles over the last minutes, if there is an earlier view,
+//! and a total count. Version 1 of the JMX exporter renamed the count, so it has both names here.
 //!
 //! Invariant: all series of a name are contiguous, after its `# HELP` and `# TYPE` lines.
 
@@ -10,6 +10,7 @@ use crate::metrics::table::TABLE;
 use crate::metrics::{clients, names};
 use crate::view::View;
 use crate::view::metric::{Kind, Metric, Value};
+use shards::metrics::Delays;
 use std::collections::HashMap;
 use std::fmt::Write;
 
@@ -63,6 +64,7 @@ pub fn write(metric: &Metric, view: &View, history: &History, families: &mut Fam
                         line(series, name, "", &label_text, count);
                     }
                 }
+                Value::Buckets(delays) => histogram(series, name, &label_text, delays),
                 Value::Word(word) if metric.kind == Kind::Attribute => {
                     let mut label_text = label_text.clone();
                     label(&mut label_text, &metric.attribute.replace('-', "_"), word);
@@ -127,6 +129,7 @@ pub fn kind_of(metric: &Metric) -> &'static str {
     match metric.kind {
         Kind::Meter(_) | Kind::Total => "counter",
         Kind::Histogram | Kind::Timer(_) => "summary",
+        Kind::Buckets => "histogram",
         Kind::Ratio | Kind::Gauge | Kind::Attribute => "gauge",
     }
 }
@@ -146,6 +149,19 @@ pub fn label(label_text: &mut String, name: &str, value: &str) {
         }
     }
     label_text.push('"');
+}
+
+/// Appends the lines of a histogram in seconds.
+pub fn histogram(series: &mut String, name: &str, labels: &str, delays: &Delays) {
+    let bounded =
+        delays.within_bounds().map(|(bound_ms, count)| ((bound_ms as f64 / 1e3).to_string(), count));
+    for (bound, count) in bounded.chain([("+Inf".to_owned(), delays.count())]) {
+        let mut labels = labels.to_owned();
+        label(&mut labels, "le", &bound);
+        line(series, name, "_bucket", &labels, count as f64);
+    }
+    line(series, name, "_sum", labels, delays.sum_s());
+    line(series, name, "_count", labels, delays.count() as f64);
 }
 
 /// Appends a sample line.

@@ -18,6 +18,7 @@ The admin listener and the metrics listener serve these metrics at `/metrics` fo
   each value of a key, and becomes a Prometheus label.
 - A meter is a Prometheus counter. Its MBean has `Count`, `MeanRate`, `OneMinuteRate`, `FiveMinuteRate` and `FifteenMinuteRate`.
 - A summary has a `quantile` label and the series `NAME_count` and `NAME_count_total`. Quantiles cover the scrapes of the last five minutes.
+- A Prometheus histogram has the series `NAME_bucket`, `NAME_sum` and `NAME_count`.
 - The MBean of a quota has the keys `user` and `client-id` only if the quota is for them. Its other label is empty.
 - Only nodes with the controller role report the `kafka.controller` domain.
 - `/metrics` has some series at 0 whose [MBeans are absent](java-ports.md#which-mbeans-exist), as in Kafka.
@@ -49,6 +50,7 @@ fn row(metric: &Metric) -> String {
         Kind::Meter(_) => "meter".to_owned(),
         Kind::Histogram => "histogram".to_owned(),
         Kind::Timer(_) => "timer".to_owned(),
+        Kind::Buckets => "no MBean".to_owned(),
         Kind::Ratio | Kind::Gauge | Kind::Total | Kind::Attribute => format!("`{}`", metric.attribute),
     };
     let bean = if keys.is_empty() { attribute } else { format!("`{keys}`: {attribute}") };

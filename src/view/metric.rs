@@ -4,7 +4,7 @@
 //! name, in order. `names` derives the Prometheus names, and `jolokia` the JMX attributes.
 
 use crate::view::{Parts, View};
-use shards::metrics::{Histogram, TIME_NS};
+use shards::metrics::{Delays, Histogram, TIME_NS};
 
 #[derive(Clone)]
 pub struct Metric {
@@ -68,6 +68,8 @@ pub enum Kind {
     Histogram,
     /// A meter and a histogram of durations.
     Timer(&'static str),
+    /// A histogram of Prometheus's own kind, which can be summed over nodes. It has no MBean.
+    Buckets,
     /// A fraction from 0 to 1, which Kafka exposes as a meter.
     Ratio,
     Gauge,
@@ -89,6 +91,7 @@ pub enum Value<'a> {
     Word(&'a str),
     /// A histogram, and the factor that converts its samples to the metric's unit.
     Histogram(&'a Histogram, f64),
+    Buckets(&'a Delays),
 }
 
 impl From<u64> for Value<'_> {
@@ -148,7 +151,9 @@ impl Metric {
         let is_of_role = view.facts.is_broker
             || !self.bean.starts_with("kafka.")
             || OF_CONTROLLERS.iter().any(|start| self.bean.starts_with(start));
-        is_of_role && (self.presence != Presence::WithTieredStorage || view.remote_store.is_some())
+        is_of_role
+            && self.kind != Kind::Buckets
+            && (self.presence != Presence::WithTieredStorage || view.remote_store.is_some())
     }
 
     pub fn is_histogram(&self) -> bool {
@@ -243,6 +248,11 @@ pub const fn histogram(bean: &'static str, fill: Fill) -> Metric {
 
 pub const fn timer(bean: &'static str, unit: &'static str, fill: Fill) -> Metric {
     Metric::new(bean, "Count", Kind::Timer(unit), fill)
+}
+
+/// The wildcards of `bean` name its labels.
+pub const fn buckets(bean: &'static str, fill: Fill) -> Metric {
+    Metric::new(bean, "", Kind::Buckets, fill)
 }
 
 pub const fn ratio(bean: &'static str, fill: Fill) -> Metric {

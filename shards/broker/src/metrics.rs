@@ -5,7 +5,7 @@
 //!
 //! Invariants:
 //! - no counter decreases while the node runs: a deleted topic's counts stay in the total;
-//! - counting does not allocate, except for the first request of an API.
+//! - counting does not allocate, except for the first request of an API, and to list a Produce's topics.
 
 use std::sync::Arc;
 
@@ -17,8 +17,10 @@ use protocol::{ApiKey, ErrorCode};
 use storage::jobs::open::OpenReport;
 
 use crate::messages::request_head::RequestHead;
+pub use crate::timing::delays::Delays;
 pub use crate::timing::slow::LatencyCounts;
 use crate::timing::slow::{Stage, Times};
+use crate::timing::trace::ProducedTopics;
 
 /// The unit of request times, in nanoseconds. A shift is cheaper than a division into microseconds.
 pub const TIME_NS: u64 = 1 << TIME_SHIFT;
@@ -280,6 +282,7 @@ pub struct ApiCounts {
     pub times: Histogram,
     /// By [`Stage`], without the times that round down to 0.
     stages: [Histogram; Stage::ALL.len()],
+    pub delays: Delays,
     /// Complete requests that are not in `times` yet, because their responses are not sent.
     pub unsent: u64,
     /// Nonzero throttle times, in milliseconds.
@@ -301,6 +304,10 @@ pub struct TopicCounts {
     pub bytes_out: u64,
     /// Batches received in Produce requests.
     pub produces: u64,
+    /// Produce requests that have ended, each counted once.
+    pub timed_produces: u64,
+    /// Those of them that have reached `corelog.slow.request.ms`.
+    pub late_produces: u64,
     /// Partition reads for Fetch requests.
     pub fetches: u64,
     /// Rejected batches, excluding expected errors.
@@ -338,6 +345,9 @@ pub struct Topics {
     counts: Vec<TopicCounts>,
     names: Vec<Option<Arc<str>>>,
     free: Vec<TopicSlot>,
+    /// The topics of each Produce in flight that has several. Timing a request frees its list.
+    lists: Vec<Vec<TopicSlot>>,
+    free_lists: Vec<u32>,
 }
 
 /// The SASL authentications of one listener.
@@ -484,6 +494,7 @@ impl Default for ApiCounts {
             sizes: Histogram::default(),
             times: Histogram::default(),
             stages: Default::default(),
+            delays: Delays::default(),
             unsent: 0,
             throttles: Histogram::default(),
             successes: 0,
@@ -542,6 +553,7 @@ impl ApiCounts {
             sizes: self.sizes.since(&some.sizes),
             times: self.times.since(&some.times),
             stages: std::array::from_fn(|stage| self.stages[stage].since(&some.stages[stage])),
+            delays: self.delays.without(&some.delays),
             unsent: self.unsent.saturating_sub(some.unsent),
             ..self.clone()
         }
@@ -554,6 +566,7 @@ impl ApiCounts {
         self.successes += other.successes;
         self.sizes.add(&other.sizes);
         self.times.add(&other.times);
+        self.delays.add(&other.delays);
         self.throttles.add(&other.throttles);
         self.add_error_counts(0, &other.errors);
     }
@@ -610,7 +623,13 @@ fn is_expected(code: ErrorCode) -> bool {
 
 impl Default for Topics {
     fn default() -> Self {
-        Self { counts: vec![TopicCounts::default()], names: vec![None], free: Vec::new() }
+        Self {
+            counts: vec![TopicCounts::default()],
+            names: vec![None],
+            free: Vec::new(),
+            lists: Vec::new(),
+            free_lists: Vec::new(),
+        }
     }
 }
 
@@ -639,6 +658,55 @@ impl Topics {
         &mut self.counts[place.0 as usize]
     }
 
+    /// Counts a batch of a Produce, and adds its topic to those of the request.
+    #[inline]
+    pub fn on_batch(&mut self, topics: &mut ProducedTopics, slot: TopicSlot) {
+        self.of(slot).produces += 1;
+        match *topics {
+            ProducedTopics::None => *topics = ProducedTopics::One(slot.0),
+            ProducedTopics::One(only) if only == slot.0 => {}
+            ProducedTopics::One(first) => *topics = self.begin_list([TopicSlot(first), slot]),
+            ProducedTopics::Several(index) => {
+                let list = &mut self.lists[index as usize];
+                if list.last() != Some(&slot) {
+                    list.push(slot);
+                }
+            }
+        }
+    }
+
+    #[inline(never)]
+    fn begin_list(&mut self, slots: [TopicSlot; 2]) -> ProducedTopics {
+        let index = self.free_lists.pop().unwrap_or_else(|| {
+            self.lists.push(Vec::new());
+            self.lists.len() as u32 - 1
+        });
+        self.lists[index as usize].extend(slots);
+        ProducedTopics::Several(index)
+    }
+
+    /// Counts a Produce that has ended, for each of its topics.
+    #[inline(always)]
+    pub fn on_timed(&mut self, topics: ProducedTopics, is_late: bool) {
+        match topics {
+            ProducedTopics::None => {}
+            ProducedTopics::One(slot) => self.of(TopicSlot(slot)).on_timed(is_late),
+            ProducedTopics::Several(index) => self.end_list(index, is_late),
+        }
+    }
+
+    #[inline(never)]
+    fn end_list(&mut self, index: u32, is_late: bool) {
+        /// The capacity that a list keeps for the next request.
+        const SLOTS_KEPT_MAX: usize = 128;
+        let list = &mut self.lists[index as usize];
+        for slot in list.drain(..) {
+            self.counts[slot.0 as usize].on_timed(is_late);
+        }
+        list.shrink_to(SLOTS_KEPT_MAX);
+        self.free_lists.push(index);
+    }
+
     /// The names and counts of up to `count` slots from the given one on. Slot 0 has no name.
     pub fn from(&self, place: usize, count: usize) -> impl Iterator<Item = (Option<&Arc<str>>, TopicCounts)> {
         let names = self.names.iter().map(Option::as_ref);
@@ -653,11 +721,19 @@ impl Topics {
 }
 
 impl TopicCounts {
+    #[inline(always)]
+    fn on_timed(&mut self, is_late: bool) {
+        self.timed_produces += 1;
+        self.late_produces += u64::from(is_late);
+    }
+
     pub fn add(&mut self, other: &Self) {
         self.messages_in += other.messages_in;
         self.bytes_in += other.bytes_in;
         self.bytes_out += other.bytes_out;
         self.produces += other.produces;
+        self.timed_produces += other.timed_produces;
+        self.late_produces += other.late_produces;
         self.fetches += other.fetches;
         self.failed_produces += other.failed_produces;
         self.failed_fetches += other.failed_fetches;
@@ -796,6 +872,25 @@ mod tests {
             assert!(end - start <= 1 + start / 4, "{start}..{end}");
         }
         assert_eq!(bucket_of(u64::MAX), BUCKETS_COUNT - 1);
+    }
+
+    #[test]
+    fn produce_counts_once_for_each_of_its_topics() {
+        let mut topics = Topics::default();
+        let [a, b, c] = ["a", "b", "c"].map(|name| topics.enter(&name.into()));
+        for _ in 0..2 {
+            let requests = [&[a, a][..], &[a, a, b, b, c], &[c, b], &[]].map(|batches| {
+                let mut produced = ProducedTopics::None;
+                batches.iter().for_each(|slot| topics.on_batch(&mut produced, *slot));
+                produced
+            });
+            for (index, is_late) in [(2, false), (0, false), (1, true), (3, true)] {
+                topics.on_timed(requests[index], is_late);
+            }
+        }
+        let counts = topics.from(0, 9).map(|(_, it)| (it.produces, it.timed_produces, it.late_produces));
+        assert_eq!(Vec::from_iter(counts), [(0, 0, 0), (8, 4, 2), (6, 4, 2), (4, 4, 2)]);
+        assert_eq!(topics.lists.len(), 2, "the lists are reused");
     }
 
     #[test]

@@ -79,6 +79,7 @@ impl Reporter {
                 (_, Value::Word(_)) => ("_info", "gauge"),
                 (Kind::Meter(_) | Kind::Ratio, _) => ("_total", "counter"),
                 (Kind::Histogram | Kind::Timer(_), _) => ("", "summary"),
+                (Kind::Buckets, _) => ("", "histogram"),
                 (Kind::Gauge | Kind::Attribute | Kind::Total, _) => ("", "gauge"),
             };
             let Family { name, series, .. } = out.at(format!("{name}{suffix}"), kind, metric.help);
@@ -100,6 +101,7 @@ impl Reporter {
                         (all.mean_and_deviation().0 * count).round() * unit,
                     );
                 }
+                Value::Buckets(delays) => return prometheus::histogram(series, name, &labels, delays),
                 Value::Word(word) => {
                     label(&mut labels, &names::safe_label(short_name(metric)), word);
                     1.0

@@ -63,6 +63,7 @@ fn beans_of(metric: &Metric, config: &Config) -> Vec<Bean> {
     let quantiles = || QUANTILES.iter().map(|(_, name, _)| *name).chain(HISTOGRAM.split(' '));
     let mut attributes: Vec<(&str, &str)> = match metric.kind {
         Kind::Meter(_) | Kind::Ratio => METER.split(' ').map(|name| ("", name)).collect(),
+        Kind::Buckets => return Vec::new(),
         Kind::Histogram => quantiles().map(|name| ("", name)).collect(),
         Kind::Timer(_) => {
             quantiles().chain(METER.split(' ')).chain(["LatencyUnit"]).map(|it| ("", it)).collect()

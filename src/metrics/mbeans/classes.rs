@@ -98,7 +98,7 @@ pub fn of(metric: &Metric) -> Option<Class> {
         _ if domain.starts_with("corelog") => return None,
         Kind::Gauge => key("name")?,
         Kind::Attribute | Kind::Total => metric.attribute,
-        Kind::Meter(_) | Kind::Histogram | Kind::Timer(_) | Kind::Ratio => return None,
+        Kind::Meter(_) | Kind::Histogram | Kind::Timer(_) | Kind::Buckets | Kind::Ratio => return None,
     };
     let listed = LISTED.iter().find(|(_, of_type, names)| {
         key("type") == Some(*of_type) && names.split(' ').any(|listed| listed == name)

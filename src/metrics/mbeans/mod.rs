@@ -161,7 +161,7 @@ pub fn read(
             attributes.extend(meter(count, event, "SECONDS"));
         }
         match (metric.kind, value) {
-            (Kind::Meter(_), _) => {}
+            (Kind::Meter(_), _) | (_, Value::Buckets(_)) => {}
             (Kind::Ratio, Value::Float(part)) => {
                 let names = ["MeanRate"].into_iter().chain(RATES.map(|(_, name)| name));
                 attributes.extend(names.map(|name| (name, Datum::Double(part))));

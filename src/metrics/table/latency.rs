@@ -1,14 +1,17 @@
-//! The metrics of slow requests and of client quotas.
+//! The metrics of a latency budget, of slow requests and of client quotas.
 
 use super::table;
-use super::values::cores;
+use super::values::{apis, cores, each, one};
 use crate::os::wall_clock;
 use crate::view::View;
-use crate::view::metric::{Metric, Out, Value, attribute, gauge, meter};
+use crate::view::metric::{Metric, Out, Value, attribute, buckets, gauge, meter, total};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use shards::metrics::Delays;
 use shards::report::{Cause, QuotaKind, QuotaReport};
 use std::collections::BTreeMap;
 
+const PRODUCES: &str = "corelog.server:type=Produces";
+const TOPIC_PRODUCES: &str = "corelog.server:type=Produces,topic=*";
 const PRODUCE: &str = "kafka.server:type=Produce,user=*,client-id=*";
 const FETCH: &str = "kafka.server:type=Fetch,user=*,client-id=*";
 const REQUEST: &str = "kafka.server:type=Request,user=*,client-id=*";
@@ -16,6 +19,16 @@ const REQUEST: &str = "kafka.server:type=Request,user=*,client-id=*";
 const SANITIZED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
 
 pub static ROWS: &[Metric] = table! {
+    /// Seconds that requests took, by API, without the waits that their clients asked for.
+    buckets("corelog.server:type=Requests,name=Duration,request=*", |v, out| apis(v, |name, api| out(&[name], Value::Buckets(&api.delays)))).named(&["corelog_request_duration_seconds"]);
+    /// Produce requests that have ended.
+    total(PRODUCES, "total", |v, out| produces(v, out, Delays::count)).named(&["corelog_produces_total"]);
+    /// Produce requests that took corelog.slow.request.ms or longer.
+    total(PRODUCES, "late-total", |v, out| produces(v, out, |it| it.late_count)).named(&["corelog_late_produces_total"]);
+    /// Produce requests that have ended, counted once for each of their topics.
+    total(TOPIC_PRODUCES, "total", |v, out| each(v, out, |it| it.timed_produces)).named(&["corelog_topic_produces_total"]).of_topics();
+    /// Produce requests that took corelog.slow.request.ms or longer, counted once for each of their topics.
+    total(TOPIC_PRODUCES, "late-total", |v, out| each(v, out, |it| it.late_produces)).named(&["corelog_topic_late_produces_total"]).of_topics();
     /// Requests that took corelog.slow.request.ms or longer, by cause.
     meter("corelog.server:type=Requests,name=SlowPerSec,cause=*", "requests", slow).named(&["corelog_slow_requests_total"]);
     /// Milliseconds of each core's longest event loop turn in this minute and the previous one.
@@ -33,6 +46,10 @@ pub static ROWS: &[Metric] = table! {
     /// Mean milliseconds for which a request_percentage quota throttled its clients.
     attribute(REQUEST, "throttle-time", |v, out| quotas(v, out, QuotaKind::Request, |it| it.throttle_ms)).of_quotas();
 };
+
+fn produces(view: &View, out: &mut Out<'_>, of: fn(&Delays) -> u64) {
+    one(out, view.apis.get("Produce").map_or(0, |api| of(&api.delays)));
+}
 
 fn slow(view: &View, out: &mut Out<'_>) {
     for (index, name) in Cause::NAMES.into_iter().enumerate() {

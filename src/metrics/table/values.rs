@@ -191,7 +191,7 @@ const COMMON_APIS: &str = "ApiVersions Fetch FindCoordinator Heartbeat JoinGroup
     Metadata OffsetCommit OffsetFetch Produce SyncGroup ConsumerGroupHeartbeat InitProducerId EndTxn";
 
 /// Visits each API's counters. As in Kafka, a Fetch also counts as FetchConsumer or FetchFollower.
-fn apis(view: &View, mut see: impl FnMut(&str, &ApiCounts)) {
+pub fn apis(view: &View, mut see: impl FnMut(&str, &ApiCounts)) {
     let unused = ApiCounts::default();
     let mut all: BTreeMap<&str, &ApiCounts> = COMMON_APIS.split(' ').map(|name| (name, &unused)).collect();
     all.extend(view.apis.iter().map(|(name, api)| (*name, api)));

@@ -39,7 +39,10 @@ impl Scrape {
             let (series, value) = line.rsplit_once(' ').expect("a series and its value");
             let (name, labels) = series.split_once('{').unwrap_or((series, "}"));
             let of = families.last().expect("a type comes first");
-            assert!(matches!(name.strip_prefix(of), Some("" | "_count" | "_sum")), "{name} is not of {of}");
+            assert!(
+                matches!(name.strip_prefix(of), Some("" | "_bucket" | "_count" | "_sum")),
+                "{name} is not of {of}"
+            );
             let labels = labels.strip_suffix('}').expect("labels end").split("\",");
             let labels = labels.filter(|label| !label.is_empty()).map(|label| {
                 let (name, value) = label.split_once("=\"").expect("a label and its value");

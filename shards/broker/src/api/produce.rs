@@ -285,7 +285,7 @@ fn dispatch(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &
             continue;
         }
         cx.client.record_use(key, Access::Unrepeatable);
-        cx.node.metrics.topics.of(metrics_slot).produces += 1;
+        cx.node.metrics.topics.on_batch(&mut cx.trace.topics, metrics_slot);
         let verdict = if is_heavy(&records, &rules) {
             None
         } else {

@@ -48,12 +48,17 @@ impl Finished {
         let times = self.times(sending);
         let total_ns = self.total_ns(sending.to);
         debug_assert_eq!(times.0.iter().sum::<u64>(), total_ns, "the stages of {self:?}, sent {sending:?}");
-        node.metrics.api(head.key).record_times(&times, total_ns);
+        let delay_ns = self.delay_ns(sending);
+        let is_late = delay_ns >= node.slow_request_ns;
+        let api = node.metrics.api(head.key);
+        api.record_times(&times, total_ns);
+        api.delays.record(delay_ns, is_late);
         if self.is_replica_fetch {
             node.metrics.follower_fetches.record_times(&times, total_ns);
+            node.metrics.follower_fetches.delays.record(delay_ns, is_late);
         }
-        node.loggers.logs_requests()
-            || (total_ns >= node.slow_request_ns && self.delay_ns(sending) >= node.slow_request_ns)
+        node.metrics.topics.on_timed(self.trace.topics, is_late);
+        is_late || node.loggers.logs_requests()
     }
 
     /// The request without a number, an end or a cause.

@@ -2,7 +2,8 @@
 //!
 //! A request carries a [`trace`]. Once its response is queued it is *finished*, and the end of the turn
 //! splits its time into stages. Only a slow request costs more: [`cause`] matches it against the [`stalls`]
-//! of the cores, and [`slow_log`] keeps and logs it. [`slow`] lists the causes.
+//! of the cores, and [`slow_log`] keeps and logs it. [`slow`] lists the causes. [`delays`] counts every
+//! request against latency budgets.
 //!
 //! The node holds this folder's types, so the folder imports only `messages`. Code that reads the state of a
 //! higher module stays there:
@@ -14,6 +15,7 @@
 
 mod blocked;
 pub mod cause;
+pub mod delays;
 pub mod laps;
 pub mod request_log;
 mod seqlock;

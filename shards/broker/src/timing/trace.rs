@@ -62,8 +62,20 @@ pub struct Trace {
     pub partition: Option<PartitionKey>,
     /// The log dir of `partition`, if its owner has reported it.
     pub dir: Option<u16>,
+    pub topics: ProducedTopics,
     pub request_size: u32,
     pub response_size: u32,
+}
+
+/// The topics that a Produce has batches for, in the numbers of its core's `metrics::Topics`.
+#[derive(Clone, Copy, Default, Debug)]
+pub enum ProducedTopics {
+    #[default]
+    None,
+    /// The topic's slot.
+    One(u32),
+    /// The index of a list of slots.
+    Several(u32),
 }
 
 /// A request that has its response.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use broker::budget::Budget;
 use broker::messages::client::ANONYMOUS;
 use broker::messages::ids::PartitionKey;
+use broker::metrics::Delays;
 use broker::node::loggers;
 use broker::report::{Report, ReportRequest, SlowRequest, Stage, Task};
 use broker::timing::trace::{Delay, Span, Worker};
@@ -424,4 +425,32 @@ fn client_of_a_removed_version_is_logged_once_on_all_shards() {
         ))
     };
     assert_eq!([logged("old"), logged("other?")], [1, 1]);
+}
+
+fn delays(rig: &Rig, key: ApiKey) -> Delays {
+    let mut sum = Delays::default();
+    for report in reports(rig, &ReportRequest::Core) {
+        let Report::Core(report) = report else { panic!("another report") };
+        report.apis.iter().filter(|(other, _)| *other == key).for_each(|(_, api)| sum.add(&api.delays));
+    }
+    sum
+}
+
+#[test]
+fn delays_leave_out_a_wait_for_records_but_not_one_for_followers() {
+    let mut rig = leader();
+    let conn = rig.connect(0, PLAIN);
+    rig.send_over(conn, 18, &FetchRequest { max_wait_ms: 500, min_bytes: 1, ..fetch(0) });
+    rig.pass(500);
+    for (offset, wait_ms) in [(1, 10), (2, 11), (3, 100)] {
+        produce(&mut rig, 0);
+        rig.pass(wait_ms);
+        [2, 3].into_iter().for_each(|follower| reach(&mut rig, follower, 0, Offset(offset)));
+    }
+    let fetches = delays(&rig, ApiKey::Fetch);
+    assert_eq!((fetches.count(), fetches.within_bounds().next()), (11, Some((1, 11))));
+    let produces = delays(&rig, ApiKey::Produce);
+    let within: Vec<_> = produces.within_bounds().skip(2).take(6).collect();
+    assert_eq!(within, [(5, 0), (10, 1), (20, 2), (25, 2), (50, 2), (100, 3)]);
+    assert_eq!(produces.late_count, 1);
 }

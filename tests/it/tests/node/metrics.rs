@@ -156,6 +156,33 @@ fn request_histograms_exist_from_the_start_and_connections_count_by_software() {
 }
 
 #[test]
+fn throttled_produce_is_late_for_its_topic_and_a_wait_for_records_is_no_delay() {
+    let (mut node, admin) = Node::with_admin("late", &[("corelog.slow.request.ms", "5000")]);
+    let mut connection = connect(&node);
+    for topic in ["prompt", "late"] {
+        create_topic(&mut node, topic, 1);
+    }
+    let idle = FetchOptions { max_wait_ms: 1100, min_bytes: 1, ..FetchOptions::default() };
+    connection.fetch("prompt", 0, Offset(0), &idle).expect("it times out");
+    connection.produce("prompt", 0, &batch(1), &ProduceOptions::default()).expect("it is appended");
+    node.tool("configs --alter --entity-type clients --entity-default --add-config producer_byte_rate=100");
+    connection.produce("late", 0, &batch(100), &ProduceOptions::default()).expect("it is appended");
+    node.wait_until("both are timed", |_| Scrape::of(admin).value("corelog_produces_total", &[]) == 2.0);
+    let scrape = Scrape::of(admin);
+    assert_eq!(scrape.value("corelog_late_produces_total", &[]), 1.0);
+    for (topic, late_count) in [("prompt", 0.0), ("late", 1.0)] {
+        assert_eq!(scrape.value("corelog_topic_produces_total", &[("topic", topic)]), 1.0);
+        assert_eq!(scrape.value("corelog_topic_late_produces_total", &[("topic", topic)]), late_count);
+    }
+    let within = |request, bound| {
+        scrape.value("corelog_request_duration_seconds_bucket", &[("request", request), ("le", bound)])
+    };
+    assert_eq!([within("Produce", "5"), within("Produce", "+Inf")], [1.0, 2.0]);
+    assert_eq!(within("FetchConsumer", "1"), 1.0);
+    assert!(scrape.value("corelog_request_duration_seconds_sum", &[("request", "Produce")]) > 5.0);
+}
+
+#[test]
 fn acceptor_counts_the_time_at_its_connection_limit() {
     let (mut node, admin) = Node::with_admin("blocked", &[("listener.name.plaintext.max.connections", "2")]);
     let _waiting = [(); 4].map(|()| std::net::TcpStream::connect(node.address()).expect("the node listens"));
