@@ -31,7 +31,7 @@ RELEASE_PASS="sim:* cluster:* exchange:* migrate:* soak:* appliance:* bench:* qu
   it:group-crash it:faults it:kills-* it:saturation it:queue it:balancing it:slow-requests it:accidents it:uptime it:budgets
   clients:java clients:librdkafka clients:franz clients:sarama clients:rejections services:*
   cases:slow answers:all smoke:scram transactions:all programs:pipeline programs:streams programs:connect
-  tools:ours tools:cluster container:* strimzi:switch browser:all prometheus:all jmx:clients suites:kgo
+  tools:ours tools:cluster container:* strimzi:switch browser:all prometheus:* jmx:clients suites:kgo
   kafka-tests:own-cluster kafka-tests:own-produce-fetch kafka-tests:own-transactions kafka-tests:own-quorum
   kafka-tests:own-requests kafka-tests:own-groups-848 kafka-tests:tools system:upgrade system:transactions"
 # The weekly workflow runs all other long parts. These need a Debian host, or compare rates, which a shared host distorts.
@@ -89,7 +89,7 @@ long_parts() {
     container:{all,docker} \
     strimzi:{pod,cluster,switch} \
     browser:{all,scale,dead-letters} \
-    prometheus:all jmx:clients quotas:all \
+    prometheus:{all,budget} jmx:clients quotas:all \
     bench:{kafka,agreement} \
     memory:remote-index \
     machines:{aarch64,linux-6.1,linux-5.10} \
@@ -417,7 +417,8 @@ long_part() {
     browser:all) browser_tests;;
     browser:scale) browser tests/console/scale.js;;
     browser:dead-letters) need java javac mvn; browser --test --test-reporter=spec tests/console/writers.js;;
-    prometheus:*) need prometheus; compat dashboards;;
+    prometheus:all) need prometheus; compat dashboards;;
+    prometheus:budget) need prometheus; CLUSTER_FULL=1 it --test cluster full::latency_budget::;;
     jmx:clients) compat jmx;;
     services:minio) need minio tinyproxy curl; real_store minio "$(minio --version | awk 'NR == 1 { print $3 }')";;
     services:azurite) need node npm azurite-blob curl; real_store azurite "$(azurite-blob --version)";;

@@ -66,11 +66,15 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "Core {{ $labels.core }} of {{ $labels.instance }} is over 90 % busy"}
-      - alert: SlowRequests
-        expr: sum by (instance, cause) (increase(corelog_slow_requests_total{cause!~"quota|client"}[10m])) > 10
-        for: 15m
+      # The budget is a p99.9 of corelog.slow.request.ms, so 0.1 % of Produces may be late. 0.005 is five times that.
+      # The hour keeps a short spike from firing the alert, and the five minutes end it soon after the cause.
+      - alert: LatencyBudgetBurning
+        expr: >-
+          sum(rate(corelog_late_produces_total[1h])) / sum(rate(corelog_produces_total[1h])) > 0.005
+          and sum(rate(corelog_late_produces_total[5m])) / sum(rate(corelog_produces_total[5m])) > 0.005
+          and sum(increase(corelog_late_produces_total[1h])) > 10
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} keeps having slow requests with the cause {{ $labels.cause }}"}
+        annotations: {summary: "{{ $value | humanizePercentage }} of the last hour's Produces were late"}
       - alert: FileDescriptorsLow
         expr: process_open_fds{job="kafka"} / process_max_fds > 0.8
         for: 5m

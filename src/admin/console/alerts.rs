@@ -362,9 +362,9 @@ mod tests {
                 );
                 continue;
             }
-            if *name == "SlowRequests" {
-                let condition = format!("[{}m])) > {}\n", slow::WINDOW_MINUTES, slow::PROBLEM_COUNT);
-                assert!(text.contains(&condition) && text.contains("severity: warning"), "{text}");
+            if *name == "LatencyBudgetBurning" {
+                assert!(text.contains(&format!(" > {}\n", slow::PROBLEM_COUNT)), "{text}");
+                assert!(text.contains("severity: warning"), "{text}");
                 continue;
             }
             let rule = RULES.iter().find(|rule| rule.kind.replace('_', "") == name.to_lowercase());

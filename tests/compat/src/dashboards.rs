@@ -76,7 +76,8 @@ fn scraped() -> Result<(Prometheus, Vec<(Host, Connection)>), String> {
         hosts.push((host, connection));
     }
     let jobs = [("corelog", ours), ("kafka", kafkas)];
-    let prometheus = Prometheus::start("prometheus", &jobs);
+    // Scraping a JVM takes seconds.
+    let prometheus = Prometheus::start("prometheus", 10, &jobs);
     let began = Instant::now();
     while let Some((job, _)) = jobs.iter().find(|(job, _)| prometheus.sum(job, "up", &[]) != Some(1.0)) {
         if began.elapsed() > WAIT_MAX {

@@ -35,12 +35,15 @@ pub struct Prometheus {
 }
 
 impl Prometheus {
-    /// Starts Prometheus with one named scrape job per target.
-    pub fn start(program: impl AsRef<OsStr>, jobs: &[(&str, SocketAddr)]) -> Prometheus {
+    /// Starts Prometheus with the shipped alerts, and one named scrape job per target. The interval also limits
+    /// a scrape's duration.
+    pub fn start(program: impl AsRef<OsStr>, interval_s: u32, jobs: &[(&str, SocketAddr)]) -> Prometheus {
         let [address] = free_ports::<1>().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
         let folder = Folder::new("prometheus");
-        // The interval also limits a scrape's duration, and scraping a JVM takes seconds.
-        let mut config = String::from("global: {scrape_interval: 10s}\nscrape_configs:\n");
+        let alerts = folder.file("alerts.yaml", include_str!("../../../deploy/monitoring/alerts.yaml"));
+        let mut config =
+            format!("global: {{scrape_interval: {interval_s}s, evaluation_interval: {interval_s}s}}\n");
+        config += &format!("rule_files: ['{}']\nscrape_configs:\n", alerts.display());
         for (job, target) in jobs {
             config += &format!("- {{job_name: {job}, static_configs: [{{targets: ['{target}']}}]}}\n");
         }
@@ -56,7 +59,11 @@ impl Prometheus {
     /// not up yet.
     pub fn sum(&self, job: &str, name: &str, labels: &[&str]) -> Option<f64> {
         let labels: String = labels.iter().map(|label| format!(",{label}!=\"\"")).collect();
-        let query = format!("sum({name}{{job=\"{job}\"{labels},{OF_CLIENTS}}})");
+        self.value(&format!("sum({name}{{job=\"{job}\"{labels},{OF_CLIENTS}}})"))
+    }
+
+    /// The first value of a query's result. Returns `None` if it is empty or Prometheus is not up yet.
+    pub fn value(&self, query: &str) -> Option<f64> {
         let encoded: String = query.bytes().map(|byte| format!("%{byte:02X}")).collect();
         let (_, body) = call(self.address, "GET", &format!("/api/v1/query?query={encoded}"), "").ok()?;
         // The response ends like this: `"value":[1797916534.1,"3"]}]}}`.

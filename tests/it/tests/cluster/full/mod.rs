@@ -6,6 +6,7 @@ mod balancing;
 mod brokers;
 mod budgets;
 mod hung_disk;
+mod latency_budget;
 mod network;
 mod pipelining;
 mod planted_causes;

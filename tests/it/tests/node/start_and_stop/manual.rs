@@ -96,7 +96,9 @@ fn the_alerts_and_the_dashboard_use_metrics_that_a_node_serves() {
         let text = read(&repository().join("deploy/monitoring").join(file));
         let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
         let metrics: Vec<&str> = words
-            .filter(|word| word.contains('_') && !word.starts_with("__") && *word != "label_values")
+            .filter(|word| word.contains('_') && !word.starts_with("__"))
+            .filter(|word| !["label_values", "histogram_quantile"].contains(word))
+            .map(|word| word.strip_suffix("_bucket").unwrap_or(word))
             .collect();
         assert!(metrics.len() >= 15, "{metrics:?}");
         for metric in metrics {
