@@ -232,8 +232,8 @@ fn culprit(cause: &Cause, query: &Query) -> String {
         Cause::BusyShard { shard, work: Work::Client { .. } } if !query.shows_all_clients => {
             format!("a client on {shard}")
         }
-        Cause::BusyShard { shard, work: Work::Client { id, address } } => {
-            let work = Work::Client { id: query.client_id(id, None).into(), address: *address };
+        Cause::BusyShard { shard, work: Work::Client { id, address, api } } => {
+            let work = Work::Client { id: query.client_id(id, None).into(), address: *address, api: *api };
             Cause::BusyShard { shard: *shard, work }.to_string()
         }
         cause => cause.to_string(),
@@ -296,7 +296,7 @@ mod tests {
 
     #[test]
     fn a_restricted_viewer_sees_no_hidden_topic_client_or_culprit() {
-        let work = Work::Client { id: "loud".into(), address: ([192, 0, 2, 9], 1).into() };
+        let work = Work::Client { id: "loud".into(), address: ([192, 0, 2, 9], 1).into(), api: None };
         let request = request(1, 0, 900, Cause::BusyShard { shard: EventLoop::Shard(2), work });
         let seen = |grants: Value| {
             let text = row(&request, &Query::from_json(&grants)).to_string()
@@ -312,7 +312,7 @@ mod tests {
 
     #[test]
     fn a_hidden_transactional_id_is_in_no_client_id_and_no_culprit() {
-        let work = Work::Client { id: "producer-pay".into(), address: ([192, 0, 2, 9], 1).into() };
+        let work = Work::Client { id: "producer-pay".into(), address: ([192, 0, 2, 9], 1).into(), api: None };
         let mut request = request(1, 0, 900, Cause::BusyShard { shard: EventLoop::Shard(2), work });
         request.client_id = "producer-pay".into();
         for (is_shown, count) in [(false, 0), (true, 3)] {

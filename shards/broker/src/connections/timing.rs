@@ -5,7 +5,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use protocol::{Mono, Now, Timestamp};
+use protocol::{ApiKey, Mono, Now, Timestamp};
 
 use super::{Connection, Connections};
 use crate::messages::client::Client;
@@ -292,9 +292,11 @@ impl Connections {
             Delay::Busy(Worker::Connection(conn)) => {
                 let departed = || self.timing.departed.iter().find(|(other, ..)| *other == conn);
                 StallKind::Busy(match self.client(conn).or_else(|| departed().map(|(_, client, _)| client)) {
-                    Some(client) => {
-                        Work::Client { id: printable(&client.id).into(), address: client.address }
-                    }
+                    Some(client) => Work::Client {
+                        id: printable(&client.id).into(),
+                        address: client.address,
+                        api: self.largest_request(conn),
+                    },
                     // The connection is one that this broker has opened, to fetch from a leader.
                     None => Work::Task(Task::Replication),
                 })
@@ -302,6 +304,14 @@ impl Connections {
         };
         node.identity.shared.stalls.record(node.core, &kind, span);
         kind
+    }
+
+    /// The API of the connection's largest request that is in flight or has finished in this turn.
+    fn largest_request(&self, conn: ConnId) -> Option<ApiKey> {
+        let finished = self.timing.finished.iter().filter(|it| it.conn == conn).map(|it| &it.trace);
+        let started = self.connections.get(&conn).into_iter().flat_map(|it| &it.started).map(|it| &it.trace);
+        let size_of = |trace: &&Trace| u64::from(trace.request_size) + u64::from(trace.response_size);
+        Some(finished.chain(started).max_by_key(size_of)?.head?.key)
     }
 }
 

@@ -582,7 +582,7 @@ mod tests {
         request(ApiKey::Produce, 300, 301)
             .beside(0, Busy(Work::Task(Task::Timers)), 0, 80)
             .beside(0, Host, 80, 200)
-            .beside(0, Busy(Work::Client { id: "loud".into(), address }), 200, 300)
+            .beside(0, Busy(Work::Client { id: "loud".into(), address, api: None }), 200, 300)
             .is("busy-shard: client loud (10.0.0.7:4000) on shard 0");
     }
 

@@ -42,7 +42,12 @@ pub enum DiskOperation {
 /// What had the CPU of a busy shard.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Work {
-    Client { id: Arc<str>, address: SocketAddr },
+    /// `api` is that of its largest request of the turn, if it had one.
+    Client {
+        id: Arc<str>,
+        address: SocketAddr,
+        api: Option<ApiKey>,
+    },
     Task(Task),
 }
 
@@ -267,7 +272,8 @@ impl fmt::Display for Cause {
             Self::Disk { dir, operation } => write!(f, "{} in {dir}", operation.name()),
             Self::Follower(id) => write!(f, "broker {}", id.0),
             Self::Network(id) => write!(f, "retransmissions to broker {}", id.0),
-            Self::BusyShard { shard, work: Work::Client { id, address } } => {
+            Self::BusyShard { shard, work: Work::Client { id, address, api } } => {
+                api.iter().try_for_each(|api| write!(f, "{} of ", api.name()))?;
                 write!(f, "client {id} ({address}) on {shard}")
             }
             Self::BusyShard { shard, work: Work::Task(task) } => {

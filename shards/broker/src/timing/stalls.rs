@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 
-use protocol::{BrokerId, Mono, PartitionIndex, Uuid};
+use protocol::{ApiKey, BrokerId, Mono, PartitionIndex, Uuid};
 
 use super::seqlock::SeqLock;
 use super::slow::{DiskOperation, NAME_SIZE_MAX, Task, Work};
@@ -166,7 +166,7 @@ fn encode(kind: &StallKind) -> [u64; WORDS_COUNT] {
         StallKind::Blocked(dir) => (2, *dir, 0),
         StallKind::Disk(dir, operation) => (3, *dir, *operation as usize),
         StallKind::Busy(Work::Task(task)) => (4, 0, *task as usize),
-        StallKind::Busy(Work::Client { id, address }) => {
+        StallKind::Busy(Work::Client { id, address, api }) => {
             let bits = match address.ip() {
                 IpAddr::V4(ip) => ip.to_ipv6_mapped().to_bits(),
                 IpAddr::V6(ip) => ip.to_bits(),
@@ -176,7 +176,8 @@ fn encode(kind: &StallKind) -> [u64; WORDS_COUNT] {
             for (index, byte) in id.bytes().take(NAME_SIZE_MAX).enumerate() {
                 words[3 + index / 8] |= u64::from(byte) << (index % 8 * 8);
             }
-            (5, address.port(), id.len().min(NAME_SIZE_MAX))
+            let key = api.map_or(-1, ApiKey::code).cast_unsigned();
+            (5, address.port(), usize::from(key) << 16 | id.len().min(NAME_SIZE_MAX))
         }
         StallKind::Unfinished => (6, 0, 0),
         StallKind::Checkpoint(dir) => (7, *dir, 0),
@@ -220,9 +221,11 @@ fn decode(words: &[u64; WORDS_COUNT]) -> StallKind {
         10 => StallKind::Creation(Uuid(bits.to_be_bytes()), number),
         _ => {
             let ip = Ipv6Addr::from_bits(bits).to_canonical();
-            let id: Vec<u8> = words[3..].iter().flat_map(|word| word.to_le_bytes()).take(index).collect();
+            let id: Vec<u8> =
+                words[3..].iter().flat_map(|word| word.to_le_bytes()).take(index & 0xffff).collect();
+            let api = ApiKey::try_from((index >> 16) as i16).ok();
             let id = String::from_utf8_lossy(&id).into();
-            StallKind::Busy(Work::Client { id, address: SocketAddr::new(ip, number) })
+            StallKind::Busy(Work::Client { id, address: SocketAddr::new(ip, number), api })
         }
     }
 }
@@ -243,8 +246,12 @@ mod tests {
 
     #[test]
     fn every_kind_of_stall_is_read_as_it_was_recorded() {
-        let client = |id: &str, address: &str| {
-            StallKind::Busy(Work::Client { id: id.into(), address: address.parse().expect("an address") })
+        let client = |id: &str, address: &str, api| {
+            StallKind::Busy(Work::Client {
+                id: id.into(),
+                address: address.parse().expect("an address"),
+                api,
+            })
         };
         let kinds = [
             StallKind::Host,
@@ -260,8 +267,8 @@ mod tests {
             StallKind::Blocked(u16::MAX),
             StallKind::Disk(3, DiskOperation::Read),
             StallKind::Busy(Work::Task(Task::Reports)),
-            client("", "10.0.0.7:65535"),
-            client(&"é".repeat(NAME_SIZE_MAX / 2), "[2001:db8::1]:9"),
+            client("", "10.0.0.7:65535", None),
+            client(&"é".repeat(NAME_SIZE_MAX / 2), "[2001:db8::1]:9", Some(ApiKey::Metadata)),
         ];
         let stalls = StallRings::new(1);
         kinds.iter().for_each(|kind| stalls.record(CoreId(1), kind, ms(1, 5)));

@@ -454,3 +454,20 @@ fn delays_leave_out_a_wait_for_records_but_not_one_for_followers() {
     assert_eq!(within, [(5, 0), (10, 1), (20, 2), (25, 2), (50, 2), (100, 3)]);
     assert_eq!(produces.late_count, 1);
 }
+
+#[test]
+fn request_behind_a_long_turn_names_the_api_that_took_it() {
+    let mut rig = leader();
+    let loud = rig.connect(0, PLAIN);
+    let light = rig.connect(0, PLAIN);
+    rig.send_over(loud, 18, &FetchRequest { max_wait_ms: 5000, min_bytes: 1, ..fetch(0) });
+    let since = rig.now().mono;
+    rig.pass(300);
+    let busy = Delay::Busy(Worker::Connection(rig.id_of(loud)));
+    rig.running().shard(0).expect("it runs").on_delay(Span::new(since, rig.now().mono), busy);
+    rig.deliver(0, Event::Waited { conn: rig.id_of(light), since });
+    rig.send_over(light, 9, &MetadataRequest::default());
+    let [request] = &slow(&rig)[..] else { panic!("{:?}", described(&rig)) };
+    assert_eq!(request.cause.name(), "busy-shard");
+    assert!(request.cause.to_string().starts_with("Fetch of client "), "{}", request.cause);
+}
