@@ -66,6 +66,10 @@ pub fn plain(line: &str) -> Option<String> {
     {
         return Some("DESCRIPTION".to_owned());
     }
+    // Only Kafka's consumer advertises a protocol.
+    if line.starts_with("The consumer rebalance protocol (KIP-848)") {
+        return None;
+    }
     // Only a run of at least five seconds prints this.
     if line == "In steady state." {
         return None;

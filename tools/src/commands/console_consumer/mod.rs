@@ -132,11 +132,6 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         Err(EarlyExit::Thrown(exception)) => return Err(unknown(CLASS, &exception, streams)),
         made => made?,
     };
-    if !options.has("partition") && !consumer.config().is_consumer_protocol {
-        let text = "The consumer rebalance protocol (KIP-848) is production-ready! Set group.protocol=consumer to try it out. See \
-                    https://kafka.apache.org/documentation/#consumer_rebalance_protocol";
-        let _ = writeln!(streams.err, "{text}");
-    }
     let mut limit = ReadLimit { count: 0, max: None, timeout: timeout.map(Duration::from_millis) };
     let done = options.number::<i32>("max-messages").and_then(|max| {
         limit.max = max.filter(|&max| max != -1);
