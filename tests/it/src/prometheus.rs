@@ -35,8 +35,8 @@ pub struct Prometheus {
 }
 
 impl Prometheus {
-    /// Starts Prometheus with the shipped alerts, and one named scrape job per target. The interval also limits
-    /// a scrape's duration.
+    /// Starts Prometheus with the shipped alerts, and one named scrape job per target. The interval also
+    /// limits a scrape's duration.
     pub fn start(program: impl AsRef<OsStr>, interval_s: u32, jobs: &[(&str, SocketAddr)]) -> Prometheus {
         let [address] = free_ports::<1>().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
         let folder = Folder::new("prometheus");
