@@ -1,5 +1,5 @@
-//! The one limit on a turn's deferred work: expired timers, maintenance, loading, and the later slices of
-//! wide requests.
+//! The one limit on a turn's deferred work: expired timers, maintenance, loading, the later slices of wide
+//! requests, and the waking of many clients.
 //!
 //! Such work is a queue of short *steps*, which run after the requests of a pass. Once the budget is spent,
 //! the rest continues in the next turn, after that turn's requests. A turn with due work runs at least one
@@ -46,8 +46,9 @@ impl Budget {
         self.spent_ns += step_ns.max(STEP_NS_MIN) + effects_count as u64 * EFFECT_NS;
     }
 
-    /// A turn that is long from its requests allows half of their time instead. So deferred work gets a third
-    /// of a saturated shard, and a coordinator loads in time there too.
+    /// A turn that is long from its requests allows half of their time instead, up to `ALLOWANCE_NS_MAX`. So
+    /// deferred work gets a third of a saturated shard whose requests take up to 2 ms a turn, and a sixth at
+    /// 5 ms.
     #[inline]
     #[must_use]
     pub fn is_spent(&self, now: Mono) -> bool {

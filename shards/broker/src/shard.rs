@@ -211,9 +211,8 @@ impl Shard {
     fn on_job(&mut self, now: Now, done: JobResult, effects: &mut Effects) {
         match done {
             JobResult::Validated(batches) => {
-                for validated in batches {
-                    self.wake(now, validated.request, Wake::Validated(Box::new(validated)), effects);
-                }
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.on_validated(&mut turn, batches);
             }
             JobResult::SecurityValidated(verdicts) => {
                 self.wake(now, verdicts.request, Wake::SecurityValidated(verdicts), effects);

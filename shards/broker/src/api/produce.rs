@@ -257,7 +257,7 @@ const HEAVY_FAST_BYTES: usize = 64 << 10;
 const INLINE_DECOMPRESSED_SIZE_MAX: u64 = 512 << 10;
 
 /// A request is validated inline until its batches have cost as much as this many uncompressed bytes, about
-/// 0.2 ms. One job validates the others.
+/// 0.2 ms. One job validates the others, and all batches of a request for hundreds of partitions.
 const INLINE_COST_MAX: usize = 2 << 20;
 /// How many uncompressed bytes a compressed one counts for.
 const COMPRESSED_COST: usize = 16;
@@ -265,7 +265,9 @@ const COMPRESSED_COST: usize = 16;
 /// Splits the body into batches, validates each and sends it to its owning shard.
 fn dispatch(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &[PlannedBatch]) {
     let mut consumed = 0;
-    let mut inline_cost = 0;
+    // The job's batches return in steps if they are many (`requests/wakeups.rs`).
+    let is_wide = planned.len() > cx.node.identity.slices.inline_entries_count;
+    let mut inline_cost = if is_wide { INLINE_COST_MAX + 1 } else { 0 };
     let mut rest = Vec::new();
     let last_of = gather.repeats.then(|| -> Map<PartitionKey, u32> {
         planned.iter().map(|planned| (planned.key, planned.entry)).collect()

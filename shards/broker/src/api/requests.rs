@@ -7,13 +7,15 @@
 
 mod moves;
 mod stuck;
+mod wakeups;
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
 use metadata::config::static_config::queued_request_bytes_default;
 use metadata::delta::Delta;
-use protocol::{ApiKey, Mono, Rng};
+use protocol::{ApiKey, Mono, Rng, Set};
 
 use super::fetch::idle_cache::IdleCache;
 use super::fetch::reader::ColdMemory;
@@ -42,6 +44,7 @@ use crate::partitions::Partitions;
 use crate::report::{Report, ShardReport};
 use crate::timing::trace::{Dependency, Trace};
 use crate::turn::Turn;
+use wakeups::Wakeup;
 
 /// A shard's client connections and pending requests.
 pub struct Requests {
@@ -49,6 +52,8 @@ pub struct Requests {
     shared: Shared,
     /// The connection of each request in this pass that counts against the request quota.
     timed: Vec<ConnId>,
+    /// The events that wait for a step, oldest first.
+    wakeups: VecDeque<(RequestRef, Wakeup)>,
 }
 
 /// The state that the requests of all connections share.
@@ -116,7 +121,7 @@ impl Requests {
             telemetry: Instances::new(identity.memory_bytes, identity.shards),
             scratch: Scratch::default(),
         };
-        Self { connections: Connections::default(), shared, timed: Vec::new() }
+        Self { connections: Connections::default(), shared, timed: Vec::new(), wakeups: VecDeque::new() }
     }
 
     /// Asserts the invariants that hold between turns.
@@ -127,10 +132,14 @@ impl Requests {
         fetch::check::followers(node, sessions, &self.shared.waiting, partitions);
         self.connections.windows().for_each(|window| window.check());
         let waiting = &self.shared.waiting;
+        let woken = Set::from_iter(self.wakeups.iter().map(|(request, _)| *request));
+        assert_eq!(node.steps.contains(&Timer::Wakeups), !woken.is_empty(), "deferred events have a step");
         let mut count = 0;
         for request in self.connections.unanswered() {
             assert!(waiting.has(request), "{request:?} is in flight but has no wait state");
-            if let Some(Wait::Fetch(pending)) = waiting.get(request) {
+            if let Some(Wait::Fetch(pending)) = waiting.get(request)
+                && !woken.contains(&request)
+            {
                 fetch::check::pending(core, sessions, request, pending);
             }
             count += 1;
@@ -332,16 +341,6 @@ impl Requests {
     pub fn on_cache_checked(&mut self, turn: &mut Turn<'_>, token: Token, cached: Vec<bool>) {
         if let Some(request) = self.shared.waiting.disown(token) {
             self.wake(turn, request, Wake::CacheChecked(cached));
-        }
-    }
-
-    /// An idle partition of a fetch session has changed.
-    pub fn wake_idle_partition(&mut self, turn: &mut Turn<'_>, id: i32, index: u32) {
-        let Some(session) = self.shared.fetch_sessions.get(id) else { return };
-        if session.follower_state.is_some() {
-            self.shared.waiting.woken_fetches.extend(session.on_watch_fired(index));
-        } else if let (Some(key), Some(request)) = (session.wake(index), session.pending) {
-            self.wake(turn, request, Wake::IdlePartitionWoken(index, key));
         }
     }
 

@@ -65,6 +65,8 @@ pub enum Timer {
     Request(RequestRef),
     /// Continues a fetch of thousands of partitions.
     WideFetch(RequestRef),
+    /// Delivers the next of many events for pending requests.
+    Wakeups,
     /// The next deadline of a share-partition: a lock, a retry, or the end of its idle time.
     SharePartition(Token),
     /// The deadline of a ShareFetch that waits on this shard's partitions.

@@ -172,6 +172,7 @@ impl Partitions {
             | Timer::CheckpointRetry(_)
             | Timer::StaleConfigs
             | Timer::WideFetch(_)
+            | Timer::Wakeups
             | Timer::Listings => {}
         }
         self.handle_notices(cx);
@@ -266,7 +267,7 @@ impl Partitions {
     }
 
     /// Ends a pass: writes the queued batches, and renames the directories of removed replicas.
-    #[inline]
+    #[inline(always)]
     pub fn finish(&mut self, cx: &mut Cx<'_>) {
         let now = cx.now.mono;
         self.path.write_queued(cx, &mut self.table, |node, partition| {
@@ -274,6 +275,15 @@ impl Partitions {
         });
         if self.lifecycle.has_leaving() {
             self.lifecycle.rename_leaving(cx, &mut self.table);
+        }
+    }
+
+    /// Like [`Self::finish`], after a step. It is a function of its own so that `finish` stays inlined.
+    #[inline(never)]
+    pub fn finish_step(&mut self, cx: &mut Cx<'_>) {
+        // The end of the pass begins truncations before it writes.
+        if self.table.replication.pending_truncations.is_empty() {
+            self.finish(cx);
         }
     }
 

@@ -11,7 +11,6 @@ use protocol::Now;
 
 use super::Shard;
 use crate::api::requests::Requests;
-use crate::api::waiting::Wake;
 use crate::coordinators;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{ConnId, CoreId, Issuer, PartitionKey, RequestRef, Requester, RequesterKind};
@@ -62,6 +61,9 @@ impl Shard {
             self.post(now, effects);
             let mut responses = std::mem::take(&mut self.responses);
             std::mem::swap(&mut responses, &mut self.partitions.table.responses);
+            if responses.len() > self.node.identity.slices.inline_entries_count {
+                self.requests.defer_results(&mut self.node, &mut responses);
+            }
             for (requester, response) in responses.drain(..) {
                 if requester.core == self.node.core {
                     self.on_response(now, requester, response, effects);
@@ -193,11 +195,11 @@ impl Shard {
         effects: &mut Effects,
     ) {
         let waiters = self.requests.idle_cache().take_stale(key);
-        self.requests.idle_cache().set_new_records(records);
+        self.requests.offer_new_records(records);
         for waiter in waiters {
             self.fired(now, waiter, effects);
         }
-        self.requests.idle_cache().set_new_records(None);
+        self.requests.maybe_drop_new_records();
         // This comes last, since a completed fetch may let the next one start before all waiters are woken.
         self.node.identity.shared.stale_counts.on_handled(self.node.core, key);
     }
@@ -205,7 +207,8 @@ impl Shard {
     fn fired(&mut self, now: Now, requester: Requester, effects: &mut Effects) {
         match requester.kind {
             RequesterKind::Client { conn, sequence } => {
-                self.wake(now, RequestRef { conn, sequence }, Wake::Fired(requester.row), effects);
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.on_watch_fired(&mut turn, RequestRef { conn, sequence }, requester.row);
             }
             RequesterKind::FetchSession { id } => {
                 let (requests, mut turn) = self.requests(now, effects);

@@ -15,6 +15,11 @@ impl Shard {
         match timer {
             Timer::Request(request) => self.wake(now, request, Wake::Due, effects),
             Timer::WideFetch(request) => self.wake(now, request, Wake::Step, effects),
+            Timer::Wakeups => {
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.continue_wakeups(&mut turn);
+                self.finish_step(now, effects);
+            }
             Timer::RetryVerification => {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.retry_verifications(&mut turn);
@@ -66,6 +71,14 @@ impl Shard {
             timer => self.partitions.on_timer(&mut Cx { now, node: &mut self.node, effects }, timer),
         }
     }
+
+    /// Emits the responses and the writes that a step would leave to the end of the pass, so that the budget
+    /// counts them.
+    fn finish_step(&mut self, now: Now, effects: &mut Effects) {
+        self.deliver(now, effects);
+        self.resume_woken_fetches(now, effects);
+        self.partitions.finish_step(&mut Cx { now, node: &mut self.node, effects });
+    }
 }
 
 /// What a slow request names as its cause, if it has waited for this step.
@@ -73,6 +86,7 @@ pub(super) fn task_of(timer: Timer) -> Task {
     match timer {
         Timer::Coordinator(_) | Timer::Listings => Task::Coordinators,
         Timer::StaleConfigs => Task::Metadata,
+        Timer::Wakeups | Timer::WideFetch(_) => Task::Requests,
         _ => Task::Timers,
     }
 }

@@ -60,3 +60,4 @@ mod tiering;
 mod topic_configs;
 mod transactions;
 mod undelete;
+mod wakeups;

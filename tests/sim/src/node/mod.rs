@@ -149,6 +149,8 @@ pub struct Seen {
     pub allocated: Vec<(u64, u64)>,
     /// How many messages cores have sent to one another.
     pub messages_count: u64,
+    /// The most effects that one pass has had.
+    pub pass_effects_count_max: usize,
     /// The cores that have had a turn.
     pub active_cores: std::collections::BTreeSet<u16>,
     /// The number of connection moves between shards.
@@ -493,6 +495,7 @@ impl RunningNode {
             }
             self.trace.add(events.len() as u64);
             self.cores[place].run(now, &mut events, &mut effects, look);
+            self.seen.pass_effects_count_max = self.seen.pass_effects_count_max.max(effects.list.len());
             self.perform(queue, net, number, &mut effects, &mut events);
             if self.disk.is_stopped() || self.cores[place].stopped {
                 return;

@@ -25,7 +25,7 @@ const ENTRIES_COUNT_MAX: usize = 50_000;
 #[derive(Default)]
 pub struct IdleCache {
     entries: Map<PartitionKey, Entry>,
-    /// Set only while their notification is handled, so that the cache holds no file and no part of a tail.
+    /// Set only while their waiters are being woken, so that the cache holds no file and no part of a tail.
     new_records: Option<Box<NewRecords>>,
     /// The count of snapshots that were dropped because the cache was full.
     pub drops: u64,

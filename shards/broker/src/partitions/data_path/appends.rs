@@ -70,7 +70,7 @@ impl DataPath {
     }
 
     /// Writes the queued batches of every partition at the end of a pass, and calls `on_write` for each.
-    #[inline]
+    #[inline(always)]
     pub fn write_queued(
         &mut self,
         cx: &mut Cx<'_>,
