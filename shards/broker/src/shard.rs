@@ -201,6 +201,8 @@ impl Shard {
             JobResult::Validated(batches) => batches.first()?.request,
             JobResult::ResponseBody(request, _) | JobResult::GroupsDecoded(request, _) => *request,
             JobResult::ReadOnly(request, ..) | JobResult::CommitChecked(request, _) => *request,
+            JobResult::Planned(request, _) | JobResult::Encoded(request, _) => *request,
+            JobResult::ForwardChecked(request, _) => *request,
             JobResult::TelemetrySubscribed(found) => found.request,
             JobResult::TelemetryPushed(pushed) => pushed.request,
             _ => return None,
@@ -232,6 +234,11 @@ impl Shard {
             JobResult::ReadOnly(request, key, result) => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.on_read_only_result(&mut turn, request, key, result);
+            }
+            JobResult::Planned(_, planned) => self.requests.on_planned(&mut self.node, *planned),
+            JobResult::Encoded(request, result) => self.wake(now, request, Wake::Encoded(result), effects),
+            JobResult::ForwardChecked(request, is_decodable) => {
+                self.wake(now, request, Wake::ForwardChecked(is_decodable), effects);
             }
             JobResult::CommitChecked(request, result) => {
                 let (checked, decisions) = result.map(|result| *result).unzip();

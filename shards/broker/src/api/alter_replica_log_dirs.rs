@@ -21,20 +21,29 @@ use protocol::client::alter_replica_log_dirs::{
 };
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
-use protocol::{ErrorCode, PartitionIndex, Uuid};
+use protocol::{ErrorCode, Message, PartitionIndex};
 use storage::jobs::strays;
 use storage::names::{DirKind, DirName};
 
+use super::gather::Gather;
+use super::read_only::ReadCx;
+use super::wide::{self, NamedTopic, Respond};
 use super::{Cx, Outcome};
-use crate::api::gather::Gather;
-use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::job::JobQueue;
 use crate::messages::log::Level;
-use crate::messages::mesh::Mesh;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
+use crate::messages::plan::{Plan, PlanError, PlanItem};
 use crate::node::Node;
 use crate::partitions::tasks::moves::PREFERRED_MAX;
 use crate::report::log_dir_name;
+
+/// A log dir that a request may name.
+struct Target {
+    /// As in the DescribeLogDirs response. A request's path must match it exactly.
+    name: String,
+    /// An error if the log dir takes no replicas.
+    index: Result<u16, ErrorCode>,
+}
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = AlterReplicaLogDirsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
@@ -43,6 +52,13 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     if let Some(path) = &request.delete_stray {
         return delete_stray(cx, path).unwrap_or_else(|error| cx.respond(stray_response(error)));
     }
+    let targets = targets(cx.node);
+    let planner = move |cx: &ReadCx<'_>, body: &[u8]| plan(cx, body, &targets);
+    wide::start(cx, body, planner, wide::finish::<AlterReplicaLogDirs>)
+}
+
+fn plan(cx: &ReadCx<'_>, body: &[u8], targets: &[Target]) -> Result<Plan, PlanError> {
+    let request = AlterReplicaLogDirsRequest::decode(&mut Reader::new(body), cx.version)?;
     // If a partition is repeated, its last entry wins.
     let mut wanted: BTreeMap<&str, BTreeMap<i32, &str>> = BTreeMap::new();
     for dir in &request.dirs {
@@ -52,23 +68,19 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         }
     }
     let is_allowed = cx.client.allows_cluster(cx.node, AclOperation::Alter);
-    let mut gather = cx.waiting.gather(cx.head, finish);
+    let mut plan = Plan::default();
     let mut preferred = Vec::new();
-    // A path must match the one in the DescribeLogDirs response exactly.
-    let dirs: Vec<String> = cx.node.identity.dirs.iter().map(|dir| log_dir_name(&dir.path)).collect();
     for (name, partitions) in wanted {
-        gather.topic(name, Uuid::ZERO);
-        let entry = cx.node.topic_named(name).map(|entry| (entry.id, entry.partitions));
+        plan.topic(name);
+        let known = NamedTopic::find(cx, name);
         let topic: Arc<str> = name.into();
         for (partition, dir) in partitions {
-            let row = gather.add_entry(partition);
-            let known = entry.filter(|(_, count)| (0..*count).contains(&partition));
+            let key = known.key(partition);
             let dir_index = match is_allowed {
-                true => check(cx.node, &dirs, name, partition, dir),
+                true => check(targets, name, partition, dir),
                 false => Err(ErrorCode::ClusterAuthorizationFailed),
             };
-            let state =
-                known.and_then(|(topic, _)| cx.node.image.partition(topic, PartitionIndex(partition)));
+            let state = key.and_then(|key| cx.node.image.partition(key.topic, key.partition));
             let is_here = state.is_some_and(|state| state.replicas.contains(&cx.node.identity.id));
             if let Ok(dir) = dir_index
                 && !is_here
@@ -76,27 +88,19 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             {
                 preferred.push((Arc::clone(&topic), partition, dir));
             }
-            let result = match (dir_index, known) {
-                (Err(code), _) => Some(ShardResponse::AlterLogDir(code)),
-                (Ok(to), Some((topic, _))) => {
-                    let key = PartitionKey { topic, partition: PartitionIndex(partition) };
-                    cx.send_to_owner(row, key, PartitionRequest::AlterLogDir { to })
-                }
-                (Ok(_), None) => Some(ShardResponse::AlterLogDir(ErrorCode::UnknownTopicOrPartition)),
-            };
-            if let Some(result) = result {
-                gather.fill(row, result);
-            }
+            let rejected = |code| PlanItem::Rejected(partition, ShardResponse::AlterLogDir(code));
+            plan.push(match (dir_index, key) {
+                (Err(code), _) => rejected(code),
+                (Ok(to), Some(key)) => PlanItem::Request(key, PartitionRequest::AlterLogDir { to }),
+                (Ok(_), None) => rejected(ErrorCode::UnknownTopicOrPartition),
+            });
         }
     }
     if !preferred.is_empty() {
         // The owning shard is unknown until the topic has an id.
-        let preferred: Arc<[_]> = preferred.into();
-        for core in (0..cx.node.identity.shards).map(CoreId) {
-            cx.node.send(core, Mesh::PreferLogDirs(Arc::clone(&preferred)));
-        }
+        plan.push(PlanItem::PreferLogDirs(preferred.into()));
     }
-    cx.wait_for(gather)
+    Ok(plan)
 }
 
 /// `path` is a log dir as DescribeLogDirs names it, a slash, and the stray's name.
@@ -134,34 +138,46 @@ fn stray_response(error: ErrorCode) -> AlterReplicaLogDirsResponse<'static> {
     AlterReplicaLogDirsResponse { stray_error_code: error.code(), ..Default::default() }
 }
 
+fn targets(node: &Node) -> Vec<Target> {
+    let targets = (0..).zip(&node.identity.dirs).map(|(dir_index, dir)| {
+        let index = if node.dirs.is_failed(dir_index) {
+            Err(ErrorCode::KafkaStorageError)
+        } else if node.is_cordoned(dir_index) {
+            Err(ErrorCode::InvalidReplicaAssignment)
+        } else {
+            Ok(dir_index)
+        };
+        Target { name: log_dir_name(&dir.path), index }
+    });
+    targets.collect()
+}
+
 /// Returns the index of the log dir at `path`, if the partition may move there.
-fn check(node: &Node, dirs: &[String], topic: &str, partition: i32, path: &str) -> Result<u16, ErrorCode> {
+fn check(targets: &[Target], topic: &str, partition: i32, path: &str) -> Result<u16, ErrorCode> {
     let name = || DirName::marked(topic, PartitionIndex(partition), 0, DirKind::Future);
     if topic.len() > 255 || name().len() > 255 {
         return Err(ErrorCode::InvalidTopicException);
     }
-    let dir_index = (0..).zip(dirs).find(|(_, dir)| *dir == path).map(|(dir_index, _)| dir_index);
-    match dir_index {
-        None => Err(ErrorCode::LogDirNotFound),
-        Some(dir_index) if node.dirs.is_failed(dir_index) => Err(ErrorCode::KafkaStorageError),
-        Some(dir_index) if node.is_cordoned(dir_index) => Err(ErrorCode::InvalidReplicaAssignment),
-        Some(dir_index) => Ok(dir_index),
-    }
+    targets.iter().find(|target| target.name == path).ok_or(ErrorCode::LogDirNotFound)?.index
 }
 
-fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let results = gather.topics().map(|(name, _, rows)| AlterReplicaLogDirTopicResult {
-        topic_name: Cow::Borrowed(name),
-        partitions: rows
-            .iter()
-            .filter_map(|row| match row.result {
-                Some(ShardResponse::AlterLogDir(error)) => Some(AlterReplicaLogDirPartitionResult {
-                    partition_index: row.partition,
-                    error_code: error.code(),
-                }),
-                _ => None,
-            })
-            .collect(),
-    });
-    cx.respond(AlterReplicaLogDirsResponse { results: results.collect(), ..Default::default() })
+struct AlterReplicaLogDirs;
+
+impl Respond for AlterReplicaLogDirs {
+    fn response(gather: &Gather) -> impl Message<'_> {
+        let results = gather.topics().map(|(name, _, rows)| AlterReplicaLogDirTopicResult {
+            topic_name: Cow::Borrowed(name),
+            partitions: rows
+                .iter()
+                .filter_map(|row| match row.result {
+                    Some(ShardResponse::AlterLogDir(error)) => Some(AlterReplicaLogDirPartitionResult {
+                        partition_index: row.partition,
+                        error_code: error.code(),
+                    }),
+                    _ => None,
+                })
+                .collect(),
+        });
+        AlterReplicaLogDirsResponse { results: results.collect(), ..Default::default() }
+    }
 }

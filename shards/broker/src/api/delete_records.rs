@@ -16,72 +16,76 @@ use protocol::client::delete_records::{
 };
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
-use protocol::{ErrorCode, Offset, PartitionIndex, Uuid};
+use protocol::{ErrorCode, Message, Mono, Offset};
 
+use super::gather::Gather;
+use super::read_only::ReadCx;
+use super::wide::{self, NamedTopic, Respond};
 use super::{Cx, Outcome};
-use crate::api::gather::Gather;
-use crate::messages::ids::PartitionKey;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
+use crate::messages::plan::{Plan, PlanError, PlanItem};
 use crate::partitions::partition::delete_records_error;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let Ok(request) = DeleteRecordsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::MALFORMED;
-    };
+    let now = cx.now.mono;
+    wide::start(
+        cx,
+        body,
+        move |cx: &ReadCx<'_>, body: &[u8]| plan(cx, body, now),
+        wide::finish::<DeleteRecords>,
+    )
+}
+
+fn plan(cx: &ReadCx<'_>, body: &[u8], now: Mono) -> Result<Plan, PlanError> {
+    let request = DeleteRecordsRequest::decode(&mut Reader::new(body), cx.version)?;
     let mut wanted: BTreeMap<&str, BTreeMap<i32, i64>> = BTreeMap::new();
     // The response omits topics without partitions.
     for topic in request.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
         let partitions = topic.partitions.iter().map(|row| (row.partition_index, row.offset));
         wanted.entry(&topic.name).or_default().extend(partitions);
     }
-    let deadline = cx.now.mono.after_ms(i64::from(request.timeout_ms.max(0)));
-    let mut gather = cx.waiting.gather(cx.head, finish);
+    let deadline = now.after_ms(i64::from(request.timeout_ms.max(0)));
+    let mut plan = Plan::default();
     for (name, partitions) in wanted {
-        gather.topic(name, Uuid::ZERO);
-        let entry = cx.node.topic_named(name).map(|entry| (entry.id, entry.partitions));
+        plan.topic(name);
+        let topic = NamedTopic::find(cx, name);
         let is_allowed = cx.client.allows(cx.node, AclOperation::Delete, ResourceType::Topic, name);
         for (partition, offset) in partitions {
-            let row = gather.add_entry(partition);
-            let known = entry.filter(|(_, count)| (0..*count).contains(&partition));
-            let result = match known {
-                _ if !is_allowed => Some(delete_records_error(ErrorCode::TopicAuthorizationFailed)),
-                None => Some(delete_records_error(ErrorCode::UnknownTopicOrPartition)),
-                Some(_) if topics::is_internal(name) => {
-                    Some(delete_records_error(ErrorCode::InvalidTopicException))
-                }
-                Some((topic, _)) => {
-                    let key = PartitionKey { topic, partition: PartitionIndex(partition) };
-                    cx.send_to_owner(
-                        row,
-                        key,
-                        PartitionRequest::DeleteRecords { before: Offset(offset), deadline },
-                    )
-                }
-            };
-            if let Some(result) = result {
-                gather.fill(row, result);
-            }
+            let rejected = |code| PlanItem::Rejected(partition, delete_records_error(code));
+            plan.push(match topic.key(partition) {
+                _ if !is_allowed => rejected(ErrorCode::TopicAuthorizationFailed),
+                None => rejected(ErrorCode::UnknownTopicOrPartition),
+                Some(_) if topics::is_internal(name) => rejected(ErrorCode::InvalidTopicException),
+                Some(key) => PlanItem::Request(
+                    key,
+                    PartitionRequest::DeleteRecords { before: Offset(offset), deadline },
+                ),
+            });
         }
     }
-    cx.wait_for(gather)
+    Ok(plan)
 }
 
-fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let topics = gather.topics().map(|(name, _, rows)| DeleteRecordsTopicResult {
-        name: Cow::Borrowed(name),
-        partitions: rows
-            .iter()
-            .filter_map(|row| match row.result {
-                Some(ShardResponse::DeleteRecords { error, log_start }) => {
-                    Some(DeleteRecordsPartitionResult {
-                        partition_index: row.partition,
-                        low_watermark: log_start.0,
-                        error_code: error.code(),
-                    })
-                }
-                _ => None,
-            })
-            .collect(),
-    });
-    cx.respond(DeleteRecordsResponse { topics: topics.collect(), ..Default::default() })
+struct DeleteRecords;
+
+impl Respond for DeleteRecords {
+    fn response(gather: &Gather) -> impl Message<'_> {
+        let topics = gather.topics().map(|(name, _, rows)| DeleteRecordsTopicResult {
+            name: Cow::Borrowed(name),
+            partitions: rows
+                .iter()
+                .filter_map(|row| match row.result {
+                    Some(ShardResponse::DeleteRecords { error, log_start }) => {
+                        Some(DeleteRecordsPartitionResult {
+                            partition_index: row.partition,
+                            low_watermark: log_start.0,
+                            error_code: error.code(),
+                        })
+                    }
+                    _ => None,
+                })
+                .collect(),
+        });
+        DeleteRecordsResponse { topics: topics.collect(), ..Default::default() }
+    }
 }

@@ -30,18 +30,21 @@ use protocol::client::describe_log_dirs::{
 };
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
-use protocol::{ErrorCode, Offset, PartitionIndex, Timestamp, Uuid};
+use protocol::{ErrorCode, Offset, Timestamp, Uuid};
 use storage::Disk;
 use storage::jobs::dir::probe_sync;
 use storage::jobs::sizes::{self, Segments};
 use storage::jobs::strays::{self, Stray};
 use storage::names::DirName;
 
+use super::read_only::ReadCx;
+use super::wide::{self, NamedTopic};
 use super::{Cx, Outcome};
 use crate::api::gather::{Finish, Gather};
-use crate::messages::ids::{CoreId, PartitionKey};
+use crate::messages::ids::CoreId;
 use crate::messages::job::JobQueue;
 use crate::messages::partition::{LogSize, ShardResponse};
+use crate::messages::plan::{Plan, PlanError, PlanItem};
 use crate::report::log_dir_name;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
@@ -65,32 +68,35 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             None => count_deleted(cx),
         };
     }
-    // The set removes duplicate partitions.
-    let wanted = request.topics.as_ref().map(|topics| {
-        let known = topics.iter().filter_map(|topic| Some((cx.node.topic_named(&topic.topic)?, topic)));
-        let keys = known.flat_map(|(entry, topic)| {
-            let there = topic.partitions.iter().filter(|index| (0..entry.partitions).contains(index));
-            there.map(|index| PartitionKey { topic: entry.id, partition: PartitionIndex(*index) })
-        });
-        keys.collect::<BTreeSet<_>>()
-    });
     let finish: Finish = match (is_from_node, request.include_holes) {
         (true, _) => finish_for_node,
         (false, true) => |cx, gather| finish(cx, take_logs(gather, true)),
         (false, false) => |cx, gather| finish(cx, take_logs(gather, false)),
     };
-    let mut gather = cx.waiting.gather(cx.head, finish);
-    gather.topic("", Uuid::ZERO);
-    for core in (0..cx.node.identity.shards).map(CoreId) {
-        let row = gather.add_entry(i32::from(core.0));
+    wide::start(cx, body, plan, finish)
+}
+
+/// The entries are shards.
+fn plan(cx: &ReadCx<'_>, body: &[u8]) -> Result<Plan, PlanError> {
+    let request = DescribeLogDirsRequest::decode(&mut Reader::new(body), cx.version)?;
+    // The set removes duplicate partitions.
+    let wanted = request.topics.as_ref().map(|topics| {
+        let keys = topics.iter().flat_map(|topic| {
+            let known = NamedTopic::find(cx, &topic.topic);
+            topic.partitions.iter().filter_map(move |index| known.key(*index))
+        });
+        keys.collect::<BTreeSet<_>>()
+    });
+    let identity = &cx.node.identity;
+    let mut plan = Plan::default();
+    plan.topic("");
+    for core in (0..identity.shards).map(CoreId) {
         let its = wanted
             .as_ref()
-            .map(|keys| keys.iter().copied().filter(|key| cx.node.identity.owner(*key) == core).collect());
-        if let Some(result) = cx.request_log_sizes(row, core, its) {
-            gather.fill(row, result);
-        }
+            .map(|keys| keys.iter().copied().filter(|key| identity.owner(*key) == core).collect());
+        plan.push(PlanItem::LogSizes(core, its));
     }
-    cx.wait_for(gather)
+    Ok(plan)
 }
 
 /// A log dir in the response.

@@ -14,71 +14,70 @@ use protocol::client::describe_producers::{
 };
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
-use protocol::{ErrorCode, PartitionIndex, Uuid};
+use protocol::{ErrorCode, Message};
 
+use super::gather::{Gather, GatherEntry};
+use super::read_only::ReadCx;
+use super::wide::{self, NamedTopic, Respond};
 use super::{Cx, Outcome};
-use crate::api::gather::{Gather, GatherEntry};
 use crate::api::groups::{REPEATS_COUNT_MAX, repeated_partitions_count};
-use crate::messages::ids::PartitionKey;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
+use crate::messages::plan::{Plan, PlanError, PlanItem};
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let Ok(request) = DescribeProducersRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::MALFORMED;
-    };
-    let topics = request.topics.iter().map(|topic| (&*topic.name, &topic.partition_indexes[..]));
-    if repeated_partitions_count(topics) > REPEATS_COUNT_MAX {
-        return Outcome::EXCESSIVE;
-    }
-    let mut gather = cx.waiting.gather(cx.head, finish);
-    let mut texts = ErrorMessageBudget::default();
-    for topic in &request.topics {
-        gather.topic(&topic.name, Uuid::ZERO);
-        let found = find(cx, &topic.name);
-        for &partition in &topic.partition_indexes {
-            let row = gather.add_entry(partition);
-            let result = match &found {
-                Ok((topic, count)) if (0..*count).contains(&partition) => {
-                    let key = PartitionKey { topic: *topic, partition: PartitionIndex(partition) };
-                    cx.send_to_owner(row, key, PartitionRequest::DescribeProducers)
-                }
-                Ok(_) => Some(ShardResponse::DescribeProducers(Err(ApiError::bare(
-                    ErrorCode::UnknownTopicOrPartition,
-                )))),
-                Err(error) => Some(ShardResponse::DescribeProducers(Err(ApiError {
-                    code: error.code,
-                    message: texts.of(Some(error)),
-                }))),
-            };
-            if let Some(result) = result {
-                gather.fill(row, result);
-            }
-        }
-    }
-    cx.wait_for(gather)
+    wide::start(cx, body, plan, wide::finish::<DescribeProducers>)
 }
 
-/// Returns the topic's id and partition count, or the error for its partitions.
-fn find(cx: &Cx<'_>, name: &str) -> Result<(Uuid, i32), ApiError> {
+fn plan(cx: &ReadCx<'_>, body: &[u8]) -> Result<Plan, PlanError> {
+    let request = DescribeProducersRequest::decode(&mut Reader::new(body), cx.version)?;
+    let topics = request.topics.iter().map(|topic| (&*topic.name, &topic.partition_indexes[..]));
+    if repeated_partitions_count(topics) > REPEATS_COUNT_MAX {
+        return Err(PlanError::Excessive);
+    }
+    let mut plan = Plan::default();
+    let mut texts = ErrorMessageBudget::default();
+    for topic in &request.topics {
+        plan.topic(&topic.name);
+        let found = find(cx, &topic.name);
+        for &partition in &topic.partition_indexes {
+            let rejected =
+                |error| PlanItem::Rejected(partition, ShardResponse::DescribeProducers(Err(error)));
+            plan.push(match found.as_ref().map(|topic| topic.key(partition)) {
+                Ok(Some(key)) => PlanItem::Request(key, PartitionRequest::DescribeProducers),
+                Ok(None) => rejected(ApiError::bare(ErrorCode::UnknownTopicOrPartition)),
+                Err(error) => rejected(ApiError { code: error.code, message: texts.of(Some(error)) }),
+            });
+        }
+    }
+    Ok(plan)
+}
+
+/// Returns the topic, or the error for its partitions.
+fn find(cx: &ReadCx<'_>, name: &str) -> Result<NamedTopic, ApiError> {
     if let Some(why) = topics::name_error(name) {
         return Err(ApiError::new(ErrorCode::InvalidTopicException, format!("Topic name is invalid: {why}")));
     }
     if !cx.client.allows(cx.node, AclOperation::Read, ResourceType::Topic, name) {
         return Err(ApiError::new(ErrorCode::TopicAuthorizationFailed, "Topic authorization failed."));
     }
-    let Some(topic) = cx.node.topic_named(name) else {
+    let topic = NamedTopic::find(cx, name);
+    if !topic.exists() {
         let text = "This server does not host this topic-partition.";
         return Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, text));
-    };
-    Ok((topic.id, topic.partitions))
+    }
+    Ok(topic)
 }
 
-fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let topics = gather.topics().map(|(name, _, rows)| TopicResponse {
-        name: Cow::Borrowed(name),
-        partitions: rows.iter().filter_map(partition).collect(),
-    });
-    cx.respond(DescribeProducersResponse { topics: topics.collect(), ..Default::default() })
+struct DescribeProducers;
+
+impl Respond for DescribeProducers {
+    fn response(gather: &Gather) -> impl Message<'_> {
+        let topics = gather.topics().map(|(name, _, rows)| TopicResponse {
+            name: Cow::Borrowed(name),
+            partitions: rows.iter().filter_map(partition).collect(),
+        });
+        DescribeProducersResponse { topics: topics.collect(), ..Default::default() }
+    }
 }
 
 fn partition(row: &GatherEntry) -> Option<PartitionResponse<'_>> {

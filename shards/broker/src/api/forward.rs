@@ -12,11 +12,12 @@ use protocol::{ApiKey, ErrorCode, Mono};
 
 use super::alter_configs::{self, Row};
 use super::table::{self, Handler};
-use super::{Cx, Outcome};
+use super::{Cx, Outcome, wide};
 use crate::api::waiting::Wait;
 use crate::connections::close::CloseReason;
 use crate::messages::effect::Effect;
 use crate::messages::ids::Issuer;
+use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::peer::{Peer, PeerError, PeerRequest};
 use crate::messages::request_head::RequestHead;
 use crate::node::ListenerKind;
@@ -32,27 +33,44 @@ pub struct Forward {
     request: PeerRequest,
     /// When the request times out.
     until: Mono,
-    /// The time of the next retry; `None` while the request is in flight.
+    /// The time of the next retry; `None` while the request is being checked or is in flight.
     pub retry_at: Option<Mono>,
     /// The broker's own verdicts, if only some resources are forwarded.
     rows: Option<Vec<Row>>,
 }
 
-/// Forwards a request unchanged.
-pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    if !is_decodable(cx.head.key, cx.head.version, &body) {
-        return Outcome::MALFORMED;
+impl Forward {
+    fn new(cx: &Cx<'_>, body: Bytes, rows: Option<Vec<Row>>) -> Box<Self> {
+        let head = cx.head;
+        let client = Some(Box::new(cx.client.clone()));
+        let request = PeerRequest { key: head.key.code(), version: head.version, body, client };
+        let until = cx.now.mono.after_ms(TIMEOUT_MS);
+        Box::new(Self { head, request, until, retry_at: None, rows })
     }
-    forward_body(cx, body.freeze(), None)
+}
+
+/// Forwards a request unchanged. A large one is checked in a job.
+pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
+    let RequestHead { key, version, .. } = cx.head;
+    let body = body.freeze();
+    if body.len() <= cx.node.identity.slices.inline_entries_count * wide::PARTITION_SIZE {
+        return if is_decodable(key, version, &body) {
+            forward_body(cx, body, None)
+        } else {
+            Outcome::MALFORMED
+        };
+    }
+    let request = cx.request;
+    let forward = Forward::new(cx, body.clone(), None);
+    cx.effects
+        .job(JobQueue::Large, move |_| JobResult::ForwardChecked(request, is_decodable(key, version, &body)));
+    cx.wait(Wait::Forward(forward))
 }
 
 /// Forwards `body` on the client's behalf. The verdicts in `rows` are merged into the controller's response.
 pub fn forward_body(cx: &mut Cx<'_>, body: Bytes, rows: Option<Vec<Row>>) -> Outcome {
-    let head = cx.head;
-    let client = Some(Box::new(cx.client.clone()));
-    let request = PeerRequest { key: head.key.code(), version: head.version, body, client };
-    let until = cx.now.mono.after_ms(TIMEOUT_MS);
-    send(cx, Box::new(Forward { head, request, until, retry_at: None, rows }))
+    let forward = Forward::new(cx, body, rows);
+    send(cx, forward)
 }
 
 /// Sends a request, for the first time or again.

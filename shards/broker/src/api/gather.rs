@@ -131,6 +131,15 @@ impl Gather {
         self.entries.len() as u32 - 1
     }
 
+    /// Keeps the gather from completing until [`Self::release`], since more entries will be added.
+    pub fn hold(&mut self) {
+        self.missing += 1;
+    }
+
+    pub fn release(&mut self) {
+        self.missing -= 1;
+    }
+
     /// Stores a result. Returns whether the gather is complete. The first result counts, since a shard that
     /// was stuck may still acknowledge a batch for a partition that has moved.
     pub fn fill(&mut self, entry: u32, result: ShardResponse) -> bool {

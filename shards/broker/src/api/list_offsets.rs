@@ -21,12 +21,14 @@ use protocol::client::list_offsets::{
 };
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
-use protocol::{ErrorCode, LeaderEpoch, Map, PartitionIndex, Timestamp, Uuid};
+use protocol::{ErrorCode, LeaderEpoch, Map, Message, Timestamp};
 
+use super::gather::Gather;
+use super::read_only::ReadCx;
+use super::wide::{self, NamedTopic, Respond};
 use super::{Cx, Outcome};
-use crate::api::gather::Gather;
-use crate::messages::ids::PartitionKey;
 use crate::messages::partition::{OffsetQuery, PartitionRequest, ReadEnd, ShardResponse};
+use crate::messages::plan::{Plan, PlanError, PlanItem};
 use crate::partitions::partition::list_offsets_error;
 use crate::partitions::partition::search::special;
 
@@ -36,12 +38,15 @@ const CONSUMER: i32 = -1;
 pub const DEBUGGING: i32 = -2;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let version = cx.head.version;
-    let Ok(request) = ListOffsetsRequest::decode(&mut Reader::new(&body), version) else {
-        return Outcome::MALFORMED;
-    };
-    if !(0..=1).contains(&request.isolation_level) && !request.topics.is_empty() {
-        return cx.respond(error_response(&request));
+    wide::start(cx, body, plan, wide::finish::<ListOffsets>)
+}
+
+fn plan(cx: &ReadCx<'_>, body: &[u8]) -> Result<Plan, PlanError> {
+    let request = ListOffsetsRequest::decode(&mut Reader::new(body), cx.version)?;
+    let mut plan = Plan::default();
+    if !(0..=1).contains(&request.isolation_level) {
+        request.topics.iter().for_each(|topic| reject(&mut plan, topic, ErrorCode::UnknownServerError));
+        return Ok(plan);
     }
     let end = match (request.replica_id, request.isolation_level) {
         (CONSUMER, 1) => ReadEnd::LastStable,
@@ -49,59 +54,46 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         _ => ReadEnd::LogEnd,
     };
     let any_replica = request.replica_id == DEBUGGING;
-    let mut gather = cx.waiting.gather(cx.head, finish);
-    let client = &*cx.client;
-    let node = &*cx.node;
     let is_consumer = request.replica_id == CONSUMER;
-    let may_replicate = !is_consumer && client.allows_cluster(node, AclOperation::ClusterAction);
+    let may_replicate = !is_consumer && cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
     let is_authorized = |topic: &&ListOffsetsTopic<'_>| match is_consumer {
-        true => client.allows(node, AclOperation::Describe, ResourceType::Topic, &topic.name),
+        true => cx.client.allows(cx.node, AclOperation::Describe, ResourceType::Topic, &topic.name),
         false => may_replicate,
     };
     let (topics, denied): (Vec<_>, Vec<_>) = request.topics.iter().partition(is_authorized);
     for (name, partitions) in by_topic(&topics) {
-        let entry = cx.node.topic_named(name).map(|entry| (entry.id, entry.partitions));
-        gather.topic(name, Uuid::ZERO);
-        for (partition, twice) in partitions {
-            let row = gather.add_entry(partition.partition_index);
-            let rejected = if twice {
-                Some(ErrorCode::InvalidRequest)
-            } else if !is_supported(partition.timestamp, version) {
-                Some(ErrorCode::UnsupportedVersion)
-            } else {
-                None
-            };
-            let key = entry.filter(|(_, count)| (0..*count).contains(&partition.partition_index)).map(
-                |(topic, _)| PartitionKey { topic, partition: PartitionIndex(partition.partition_index) },
-            );
-            match (rejected, key) {
-                (Some(code), _) => _ = gather.fill(row, list_offsets_error(code)),
-                (None, None) => {
-                    gather.fill(row, list_offsets_error(ErrorCode::UnknownTopicOrPartition));
+        let topic = NamedTopic::find(cx, name);
+        plan.topic(name);
+        for (partition, is_repeated) in partitions {
+            let rejected = |code| PlanItem::Rejected(partition.partition_index, list_offsets_error(code));
+            plan.push(match topic.key(partition.partition_index) {
+                _ if is_repeated => rejected(ErrorCode::InvalidRequest),
+                _ if !is_supported(partition.timestamp, cx.version) => {
+                    rejected(ErrorCode::UnsupportedVersion)
                 }
-                (None, Some(key)) => {
-                    let query = PartitionRequest::ListOffset(OffsetQuery {
+                None => rejected(ErrorCode::UnknownTopicOrPartition),
+                Some(key) => {
+                    let query = OffsetQuery {
                         timestamp: Timestamp(partition.timestamp),
                         end,
                         any_replica,
                         leader_epoch: LeaderEpoch(partition.current_leader_epoch),
                         timeout_ms: request.timeout_ms,
-                    });
-                    if let Some(result) = cx.send_to_owner(row, key, query) {
-                        gather.fill(row, result);
-                    }
+                    };
+                    PlanItem::Request(key, PartitionRequest::ListOffset(query))
                 }
-            }
+            });
         }
     }
-    for topic in denied {
-        gather.topic(&topic.name, Uuid::ZERO);
-        for partition in &topic.partitions {
-            let row = gather.add_entry(partition.partition_index);
-            gather.fill(row, list_offsets_error(ErrorCode::TopicAuthorizationFailed));
-        }
+    denied.into_iter().for_each(|topic| reject(&mut plan, topic, ErrorCode::TopicAuthorizationFailed));
+    Ok(plan)
+}
+
+fn reject(plan: &mut Plan, topic: &ListOffsetsTopic<'_>, code: ErrorCode) {
+    plan.topic(&topic.name);
+    for partition in &topic.partitions {
+        plan.push(PlanItem::Rejected(partition.partition_index, list_offsets_error(code)));
     }
-    cx.wait_for(gather)
 }
 
 /// Groups partitions by topic, in the order of Kafka's response. Each appears once, flagged if it was
@@ -167,44 +159,31 @@ fn is_supported(timestamp: i64, version: i16) -> bool {
     }
 }
 
-/// The error response for an invalid isolation level.
-fn error_response<'a>(request: &'a ListOffsetsRequest<'_>) -> ListOffsetsResponse<'a> {
-    let topics = request.topics.iter().map(|topic| ListOffsetsTopicResponse {
-        name: Cow::Borrowed(&topic.name),
-        partitions: topic
-            .partitions
-            .iter()
-            .map(|partition| ListOffsetsPartitionResponse {
-                partition_index: partition.partition_index,
-                error_code: ErrorCode::UnknownServerError.code(),
-                ..Default::default()
-            })
-            .collect(),
-    });
-    ListOffsetsResponse { topics: topics.collect(), ..Default::default() }
-}
+struct ListOffsets;
 
-fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let version = gather.head.version;
-    let topics = gather.topics().map(|(name, _, rows)| ListOffsetsTopicResponse {
-        name: Cow::Borrowed(name),
-        partitions: rows
-            .iter()
-            .filter_map(|row| match row.result {
-                Some(ShardResponse::ListOffset { error, timestamp, offset, leader_epoch }) => {
-                    Some(ListOffsetsPartitionResponse {
-                        partition_index: row.partition,
-                        error_code: of_version(error, version).code(),
-                        timestamp: timestamp.0,
-                        offset: offset.0,
-                        leader_epoch: if version >= 4 { leader_epoch.0 } else { -1 },
-                    })
-                }
-                _ => None,
-            })
-            .collect(),
-    });
-    cx.respond(ListOffsetsResponse { topics: topics.collect(), ..Default::default() })
+impl Respond for ListOffsets {
+    fn response(gather: &Gather) -> impl Message<'_> {
+        let version = gather.head.version;
+        let topics = gather.topics().map(|(name, _, rows)| ListOffsetsTopicResponse {
+            name: Cow::Borrowed(name),
+            partitions: rows
+                .iter()
+                .filter_map(|row| match row.result {
+                    Some(ShardResponse::ListOffset { error, timestamp, offset, leader_epoch }) => {
+                        Some(ListOffsetsPartitionResponse {
+                            partition_index: row.partition,
+                            error_code: of_version(error, version).code(),
+                            timestamp: timestamp.0,
+                            offset: offset.0,
+                            leader_epoch: if version >= 4 { leader_epoch.0 } else { -1 },
+                        })
+                    }
+                    _ => None,
+                })
+                .collect(),
+        });
+        ListOffsetsResponse { topics: topics.collect(), ..Default::default() }
+    }
 }
 
 /// OFFSET_NOT_AVAILABLE is known from version 5 on.

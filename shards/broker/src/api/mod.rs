@@ -42,6 +42,7 @@ pub mod transactions;
 mod unknown_partitions;
 pub mod unsupported;
 pub mod waiting;
+pub mod wide;
 mod write_txn_markers;
 
 use bytes::{Bytes, BytesMut};

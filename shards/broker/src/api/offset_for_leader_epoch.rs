@@ -13,75 +13,79 @@ use protocol::client::offset_for_leader_epoch::{
 };
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
-use protocol::{ErrorCode, LeaderEpoch, PartitionIndex, Uuid};
+use protocol::{ErrorCode, LeaderEpoch, Message};
 
+use super::gather::Gather;
+use super::read_only::ReadCx;
+use super::wide::{self, NamedTopic, Respond};
 use super::{Cx, Outcome};
-use crate::api::gather::Gather;
-use crate::messages::ids::PartitionKey;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
+use crate::messages::plan::{Plan, PlanError, PlanItem};
 use crate::partitions::partition::epoch_end_error;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let Ok(request) = OffsetForLeaderEpochRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::MALFORMED;
-    };
-    let mut gather = cx.waiting.gather(cx.head, finish);
-    let client = &*cx.client;
-    let node = &*cx.node;
-    let all = client.allows_cluster_quietly(node, AclOperation::ClusterAction);
+    wide::start(cx, body, plan, wide::finish::<OffsetForLeaderEpoch>)
+}
+
+fn plan(cx: &ReadCx<'_>, body: &[u8]) -> Result<Plan, PlanError> {
+    let request = OffsetForLeaderEpochRequest::decode(&mut Reader::new(body), cx.version)?;
+    let all = cx.client.allows_cluster_quietly(cx.node, AclOperation::ClusterAction);
     let describes = |topic: &&OffsetForLeaderTopic<'_>| {
-        all || client.allows(node, AclOperation::Describe, ResourceType::Topic, &topic.topic)
+        all || cx.client.allows(cx.node, AclOperation::Describe, ResourceType::Topic, &topic.topic)
     };
     let (topics, denied): (Vec<_>, Vec<_>) = request.topics.iter().partition(describes);
+    let mut plan = Plan::default();
     for topic in topics {
-        let entry = cx.node.topic_named(&topic.topic).map(|entry| (entry.id, entry.partitions));
-        gather.topic(&topic.topic, Uuid::ZERO);
+        let known = NamedTopic::find(cx, &topic.topic);
+        plan.topic(&topic.topic);
         for partition in &topic.partitions {
-            let row = gather.add_entry(partition.partition);
-            let key = entry
-                .filter(|(_, count)| (0..*count).contains(&partition.partition))
-                .map(|(topic, _)| PartitionKey { topic, partition: PartitionIndex(partition.partition) });
-            let Some(key) = key else {
-                gather.fill(row, epoch_end_error(ErrorCode::UnknownTopicOrPartition));
-                continue;
-            };
             let query = PartitionRequest::OffsetForLeaderEpoch {
                 current: LeaderEpoch(partition.current_leader_epoch),
                 epoch: LeaderEpoch(partition.leader_epoch),
                 is_from_follower: request.replica_id >= 0,
             };
-            if let Some(result) = cx.send_to_owner(row, key, query) {
-                gather.fill(row, result);
-            }
+            plan.push(match known.key(partition.partition) {
+                Some(key) => PlanItem::Request(key, query),
+                None => PlanItem::Rejected(
+                    partition.partition,
+                    epoch_end_error(ErrorCode::UnknownTopicOrPartition),
+                ),
+            });
         }
     }
     for topic in denied {
-        gather.topic(&topic.topic, Uuid::ZERO);
+        plan.topic(&topic.topic);
         for partition in &topic.partitions {
-            let row = gather.add_entry(partition.partition);
-            gather.fill(row, epoch_end_error(ErrorCode::TopicAuthorizationFailed));
+            plan.push(PlanItem::Rejected(
+                partition.partition,
+                epoch_end_error(ErrorCode::TopicAuthorizationFailed),
+            ));
         }
     }
-    cx.wait_for(gather)
+    Ok(plan)
 }
 
-fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let topics = gather.topics().map(|(name, _, rows)| OffsetForLeaderTopicResult {
-        topic: Cow::Borrowed(name),
-        partitions: rows
-            .iter()
-            .filter_map(|row| match row.result {
-                Some(ShardResponse::OffsetForLeaderEpoch { error, leader_epoch, end_offset }) => {
-                    Some(EpochEndOffset {
-                        error_code: error.code(),
-                        partition: row.partition,
-                        leader_epoch: leader_epoch.0,
-                        end_offset: end_offset.0,
-                    })
-                }
-                _ => None,
-            })
-            .collect(),
-    });
-    cx.respond(OffsetForLeaderEpochResponse { topics: topics.collect(), ..Default::default() })
+struct OffsetForLeaderEpoch;
+
+impl Respond for OffsetForLeaderEpoch {
+    fn response(gather: &Gather) -> impl Message<'_> {
+        let topics = gather.topics().map(|(name, _, rows)| OffsetForLeaderTopicResult {
+            topic: Cow::Borrowed(name),
+            partitions: rows
+                .iter()
+                .filter_map(|row| match row.result {
+                    Some(ShardResponse::OffsetForLeaderEpoch { error, leader_epoch, end_offset }) => {
+                        Some(EpochEndOffset {
+                            error_code: error.code(),
+                            partition: row.partition,
+                            leader_epoch: leader_epoch.0,
+                            end_offset: end_offset.0,
+                        })
+                    }
+                    _ => None,
+                })
+                .collect(),
+        });
+        OffsetForLeaderEpochResponse { topics: topics.collect(), ..Default::default() }
+    }
 }

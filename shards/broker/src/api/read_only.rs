@@ -51,6 +51,16 @@ pub struct Output<'a> {
 }
 
 impl Output<'_> {
+    /// Runs `write` without a limit, as a job does.
+    pub fn collect(write: impl FnOnce(&mut Output<'_>) -> Result<(), ReadOnlyError>) -> ReadOnlyResult {
+        let mut bytes = Vec::new();
+        let mut output =
+            Output { bytes: &mut bytes, side_effects: SideEffects::default(), entries_left: usize::MAX };
+        let result = write(&mut output);
+        let side_effects = output.side_effects;
+        ReadOnlyResult { body: result.map(|()| bytes), side_effects }
+    }
+
     /// Accounts for entries before they are processed. One entry is about a microsecond of work.
     ///
     /// # Errors
@@ -61,14 +71,20 @@ impl Output<'_> {
     }
 
     /// Encodes the response, and counts its error codes.
-    pub fn respond<'m>(
+    pub fn respond<'m>(&mut self, cx: &ReadCx<'_>, message: impl Message<'m>) -> Result<(), ReadOnlyError> {
+        self.encode(cx.version, cx.client.throttle_ms(), message)
+    }
+
+    /// Like [`Self::respond`], without a snapshot.
+    pub fn encode<'m>(
         &mut self,
-        cx: &ReadCx<'_>,
+        version: i16,
+        throttle_ms: i32,
         mut message: impl Message<'m>,
     ) -> Result<(), ReadOnlyError> {
-        message.set_throttle_time_ms(cx.client.throttle_ms());
+        message.set_throttle_time_ms(throttle_ms);
         message.each_error_code(&mut |code| self.count_error_code(code));
-        Ok(message.encode(self.bytes, cx.version)?)
+        Ok(message.encode(self.bytes, version)?)
     }
 
     fn count_error_code(&mut self, code: i16) {

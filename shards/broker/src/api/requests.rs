@@ -35,6 +35,7 @@ use crate::messages::io::IoResult;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
 use crate::messages::peer::PeerError;
+use crate::messages::plan::Planned;
 use crate::messages::quota::QuotaKind;
 use crate::messages::read_only::ReadOnlyResult;
 use crate::messages::request_head::RequestHead;
@@ -335,6 +336,20 @@ impl Requests {
             self.wake(turn, next, Wake::Due);
         }
         self.wake(turn, request, Wake::ReadOnly(result));
+    }
+
+    /// A job has planned the first wide request.
+    pub fn on_planned(&mut self, node: &mut Node, planned: Planned) {
+        self.shared.waiting.wide.on_planned(node, planned);
+    }
+
+    /// One step of the first wide request.
+    pub fn continue_wide(&mut self, turn: &mut Turn<'_>) {
+        match self.shared.waiting.wide.begin_step() {
+            Some(request) if self.shared.waiting.has(request) => self.wake(turn, request, Wake::Step),
+            _ => turn.effects.free(self.shared.waiting.wide.abandon_first()),
+        }
+        self.shared.waiting.wide.maybe_schedule(turn.node);
     }
 
     /// Resumes a fetch with the result of its page cache check.

@@ -20,6 +20,7 @@ use crate::api::read_only::{self, ReadOnlyQueue};
 use crate::api::share::ShareWait;
 use crate::api::telemetry;
 use crate::api::unknown_partitions::UnknownPartitions;
+use crate::api::wide::{self, WideRequests};
 use crate::api::{Cx, Outcome, fetch, find_coordinator, forward, init_producer_id};
 use crate::messages::coordinator::{CheckedCommit, DecodedGroups};
 use crate::messages::fetch_session::FetchSession;
@@ -104,13 +105,17 @@ pub enum Wake {
     Body(Result<Box<[u8]>, EncodeError>),
     /// A job has served a read-only request.
     ReadOnly(Box<ReadOnlyResult>),
+    /// A job has encoded the response to a wide request.
+    Encoded(Box<ReadOnlyResult>),
+    /// A job has found out whether the controller can decode the request.
+    ForwardChecked(bool),
     /// A job has checked an OffsetCommit; `None` if it is malformed.
     CommitChecked(Option<Box<CheckedCommit>>),
     /// A job has computed the telemetry subscription.
     Subscribed(Box<NewSubscription>),
     /// A job has decoded the pushed metrics.
     Pushed(Box<PushedMetrics>),
-    /// A wide fetch may ask for its next partitions.
+    /// A wide request may ask for its next partitions.
     Step,
     /// The request's timer has fired.
     Due,
@@ -201,6 +206,7 @@ impl Wait {
     pub fn resume(self, cx: &mut Cx<'_>, wake: Wake) -> Outcome {
         match (self, wake) {
             (Self::Gather(gather), Wake::Complete) => cx.wait_for(gather),
+            (Self::Gather(gather), Wake::Step) => wide::step(cx, gather),
             (Self::Gather(gather), Wake::Validated(validated)) => {
                 produce::on_validated(cx, gather, *validated)
             }
@@ -233,7 +239,8 @@ impl Wait {
             }
             (Self::Window(..), Wake::Due | Wake::Expedite) => fetch::pipeline::start(cx),
             (Self::Forward(forward), Wake::Peer(result)) => forward::on_response(cx, forward, result),
-            (Self::Forward(forward), Wake::Due) => forward::send(cx, forward),
+            (Self::Forward(forward), Wake::Due | Wake::ForwardChecked(true)) => forward::send(cx, forward),
+            (Self::Forward(_), Wake::ForwardChecked(false)) => Outcome::MALFORMED,
             (Self::Alteration(_, alteration), Wake::SecurityValidated(verdicts)) => {
                 alter_configs::on_validated(cx, *alteration, *verdicts)
             }
@@ -242,6 +249,10 @@ impl Wait {
             (Self::Body(_), Wake::Body(Ok(body))) => cx.respond_with_body(body.into_vec()),
             (Self::Body(head), Wake::Body(Err(error))) => read_only::close_for(error.into(), head),
             (Self::Body(_), Wake::ReadOnly(result)) => read_only::on_result(cx, *result),
+            (Self::Body(head), Wake::Encoded(mut result)) => {
+                read_only::record(cx.node, head.key, &mut result.side_effects);
+                read_only::on_result(cx, *result)
+            }
             (Self::Body(_), Wake::CommitChecked(checked)) => offsets::on_checked(cx, checked.map(|it| *it)),
             (Self::ReadOnlyQueue(_, body), Wake::Due) => read_only::start_job(cx, body),
             (Self::Subscription(_, body), Wake::Subscribed(found)) => telemetry::subscribed(cx, body, *found),
@@ -264,6 +275,7 @@ pub struct Waiting {
     /// The budget for the cold read buffers of Fetch responses.
     pub cold: ColdMemory,
     pub read_only: ReadOnlyQueue,
+    pub wide: WideRequests,
     /// Whether a client was ever throttled for lack of memory, which can happen without a quota.
     pub has_throttled: bool,
     /// The fetches that resume at the end of this pass, unless they complete before.
@@ -292,6 +304,7 @@ impl Waiting {
         Self {
             cold,
             read_only: ReadOnlyQueue::default(),
+            wide: WideRequests::default(),
             has_throttled: false,
             woken_fetches: VecDeque::new(),
             unknown_partitions: UnknownPartitions::default(),

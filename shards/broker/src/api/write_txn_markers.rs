@@ -10,8 +10,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use bytes::BytesMut;
-use coordinator::Request;
-use coordinator::messages::{Client, Marker};
+use coordinator::messages::Marker;
 use metadata::config::java;
 use protocol::client::write_txn_markers::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
@@ -19,28 +18,31 @@ use protocol::client::write_txn_markers::{
 };
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
-use protocol::{ErrorCode, PartitionIndex, ProducerEpoch, ProducerId, Set, Uuid};
+use protocol::{ErrorCode, Message, ProducerEpoch, ProducerId, Set, Uuid};
 
+use super::gather::Gather;
+use super::read_only::ReadCx;
+use super::wide::{self, NamedTopic, Respond};
 use super::{Cx, Outcome, list_offsets};
-use crate::api::gather::Gather;
 use crate::coordinators;
-use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::{PartitionRequest, ShardResponse};
-use crate::messages::usage::Access;
+use crate::messages::plan::{Plan, PlanError, PlanItem};
 
 /// One producer's error codes, by topic and partition.
 type Results<'a> = BTreeMap<&'a str, BTreeMap<i32, ErrorCode>>;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let Ok(request) = WriteTxnMarkersRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::MALFORMED;
-    };
+    wide::start(cx, body, plan, wide::finish::<WriteTxnMarkers>)
+}
+
+fn plan(cx: &ReadCx<'_>, body: &[u8]) -> Result<Plan, PlanError> {
+    let request = WriteTxnMarkersRequest::decode(&mut Reader::new(body), cx.version)?;
     let is_allowed = cx.client.allows_cluster_quietly(cx.node, AclOperation::Alter)
         || cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
+    let mut plan = Plan::default();
     if is_allowed {
-        cx.on_broker_request(None);
+        plan.push(PlanItem::FromBroker);
     }
-    let mut gather = cx.waiting.gather(cx.head, finish);
     for of_producer in &request.markers {
         let marker = Marker {
             producer_id: ProducerId(of_producer.producer_id),
@@ -49,48 +51,26 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             is_committed: of_producer.transaction_result,
             transaction_version: of_producer.transaction_version,
         };
+        let has_producer =
+            marker.producer_id != ProducerId::NONE && marker.producer_epoch != ProducerEpoch::NONE;
         let mut marked = Set::default();
         for topic in &of_producer.topics {
-            gather.topic(&topic.name, named(marker.producer_id));
-            let entry = cx.node.topic_named(&topic.name).map(|entry| (entry.id, entry.partitions));
+            plan.push(PlanItem::Topic((*topic.name).into(), named(marker.producer_id)));
+            let known = NamedTopic::find(cx, &topic.name);
             for &partition in &topic.partition_indexes {
-                let known = entry.filter(|(_, count)| (0..*count).contains(&partition));
-                if known.is_some_and(|(id, _)| !marked.insert((id, partition))) {
-                    continue;
-                }
-                let row = gather.add_entry(partition);
-                let result = match known {
-                    _ if !is_allowed => {
-                        Some(ShardResponse::marker_error(ErrorCode::ClusterAuthorizationFailed))
-                    }
-                    None => Some(ShardResponse::marker_error(ErrorCode::UnknownTopicOrPartition)),
-                    Some((id, _)) => {
-                        let key = PartitionKey { topic: id, partition: PartitionIndex(partition) };
-                        mark(cx, row, key, &topic.name, marker)
-                    }
-                };
-                if let Some(result) = result {
-                    gather.fill(row, result);
-                }
+                let rejected = |code| PlanItem::Rejected(partition, ShardResponse::marker_error(code));
+                plan.push(match known.key(partition) {
+                    Some(key) if !marked.insert(key) => continue,
+                    _ if !is_allowed => rejected(ErrorCode::ClusterAuthorizationFailed),
+                    None => rejected(ErrorCode::UnknownTopicOrPartition),
+                    Some(_) if !has_producer => rejected(ErrorCode::UnknownServerError),
+                    Some(key) if topic.name == coordinators::TOPIC => PlanItem::GroupMarker(key, marker),
+                    Some(key) => PlanItem::Request(key, PartitionRequest::WriteMarker { marker }),
+                });
             }
         }
     }
-    cx.wait_for(gather)
-}
-
-/// Requests the write of a marker. Returns `None` if the result arrives later.
-fn mark(cx: &mut Cx<'_>, row: u32, key: PartitionKey, topic: &str, marker: Marker) -> Option<ShardResponse> {
-    if marker.producer_id == ProducerId::NONE || marker.producer_epoch == ProducerEpoch::NONE {
-        return Some(ShardResponse::marker_error(ErrorCode::UnknownServerError));
-    }
-    if topic != coordinators::TOPIC {
-        return cx.send_to_owner(row, key, PartitionRequest::WriteMarker { marker });
-    }
-    let client = Client { version: cx.head.version, ..Client::default() };
-    let requester = Requester::row_of(cx.node.core, cx.request, row);
-    cx.client.record_use(key, Access::Repeatable);
-    coordinators::send_request(cx.node, requester, key, client, Request::WriteMarker(marker));
-    None
+    Ok(plan)
 }
 
 /// Stores the producer id in the gather's topic id, which no version of this API uses.
@@ -98,19 +78,23 @@ fn named(producer: ProducerId) -> Uuid {
     Uuid(i128::from(producer.0).to_be_bytes())
 }
 
-fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let mut markers: BTreeMap<i64, Results<'_>> = BTreeMap::new();
-    for (name, producer, rows) in gather.topics().filter(|(_, _, rows)| !rows.is_empty()) {
-        let results = markers.entry(i128::from_be_bytes(producer.0) as i64).or_default();
-        results
-            .entry(name)
-            .or_default()
-            .extend(rows.iter().map(|row| (row.partition, result(row.result.as_ref()))));
+struct WriteTxnMarkers;
+
+impl Respond for WriteTxnMarkers {
+    fn response(gather: &Gather) -> impl Message<'_> {
+        let mut markers: BTreeMap<i64, Results<'_>> = BTreeMap::new();
+        for (name, producer, rows) in gather.topics().filter(|(_, _, rows)| !rows.is_empty()) {
+            let results = markers.entry(i128::from_be_bytes(producer.0) as i64).or_default();
+            results
+                .entry(name)
+                .or_default()
+                .extend(rows.iter().map(|row| (row.partition, result(row.result.as_ref()))));
+        }
+        let markers = markers
+            .into_iter()
+            .map(|(producer_id, results)| WritableTxnMarkerResult { producer_id, topics: by_topic(results) });
+        WriteTxnMarkersResponse { markers: markers.collect() }
     }
-    let markers = markers
-        .into_iter()
-        .map(|(producer_id, results)| WritableTxnMarkerResult { producer_id, topics: by_topic(results) });
-    cx.respond(WriteTxnMarkersResponse { markers: markers.collect() })
 }
 
 /// Orders a producer's results as Kafka does: it iterates over a map of partitions to build a map of topics.

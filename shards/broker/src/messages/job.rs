@@ -23,6 +23,7 @@ use super::checkpoint::CheckpointTable;
 use super::coordinator::{CheckedCommit, ComputedWork, DecodedGroups, LoadedChunk, ReturnedGroups};
 use super::ids::{PartitionKey, RequestRef, Token};
 use super::io::IoResult;
+use super::plan::Planned;
 use super::quorum::QuorumJobResult;
 use super::read_only::ReadOnlyResult;
 use super::security::SecurityVerdicts;
@@ -70,6 +71,12 @@ pub enum JobResult {
     /// An encoded response body.
     ResponseBody(RequestRef, Result<Box<[u8]>, EncodeError>),
     ReadOnly(RequestRef, ApiKey, Box<ReadOnlyResult>),
+    /// A request for many partitions was decoded and authorized.
+    Planned(RequestRef, Box<Planned>),
+    /// Its response was encoded.
+    Encoded(RequestRef, Box<ReadOnlyResult>),
+    /// Whether the controller can decode a large request.
+    ForwardChecked(RequestRef, bool),
     /// A large OffsetCommit was decoded and authorized; `None` if it is malformed.
     CommitChecked(RequestRef, Option<Box<(CheckedCommit, Decisions)>>),
     /// A large request about groups was decoded; none if it is invalid.

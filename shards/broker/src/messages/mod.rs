@@ -25,6 +25,7 @@ pub mod meter;
 pub mod moves;
 pub mod partition;
 pub mod peer;
+pub mod plan;
 pub mod quorum;
 pub mod quota;
 pub mod read_only;

@@ -65,6 +65,8 @@ pub enum Timer {
     Request(RequestRef),
     /// Continues a fetch of thousands of partitions.
     WideFetch(RequestRef),
+    /// Continues the oldest of the other requests for thousands of partitions.
+    WideRequests,
     /// Delivers the next of many events for pending requests.
     Wakeups,
     /// The next deadline of a share-partition: a lock, a retry, or the end of its idle time.

@@ -115,6 +115,9 @@ impl Partitions {
             | JobResult::Validated(_)
             | JobResult::ResponseBody(..)
             | JobResult::ReadOnly(..)
+            | JobResult::Planned(..)
+            | JobResult::Encoded(..)
+            | JobResult::ForwardChecked(..)
             | JobResult::CommitChecked(..)
             | JobResult::CoordinatorReturned(_)
             | JobResult::GroupsDecoded(..)
@@ -172,6 +175,7 @@ impl Partitions {
             | Timer::CheckpointRetry(_)
             | Timer::StaleConfigs
             | Timer::WideFetch(_)
+            | Timer::WideRequests
             | Timer::Wakeups
             | Timer::Listings => {}
         }

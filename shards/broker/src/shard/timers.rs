@@ -15,6 +15,11 @@ impl Shard {
         match timer {
             Timer::Request(request) => self.wake(now, request, Wake::Due, effects),
             Timer::WideFetch(request) => self.wake(now, request, Wake::Step, effects),
+            Timer::WideRequests => {
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.continue_wide(&mut turn);
+                self.finish_step(now, effects);
+            }
             Timer::Wakeups => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.continue_wakeups(&mut turn);
@@ -86,7 +91,7 @@ pub(super) fn task_of(timer: Timer) -> Task {
     match timer {
         Timer::Coordinator(_) | Timer::Listings => Task::Coordinators,
         Timer::StaleConfigs => Task::Metadata,
-        Timer::Wakeups | Timer::WideFetch(_) => Task::Requests,
+        Timer::Wakeups | Timer::WideFetch(_) | Timer::WideRequests => Task::Requests,
         _ => Task::Timers,
     }
 }

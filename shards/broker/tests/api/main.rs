@@ -61,3 +61,4 @@ mod topic_configs;
 mod transactions;
 mod undelete;
 mod wakeups;
+mod wide_requests;

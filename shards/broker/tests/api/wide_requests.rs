@@ -1,0 +1,126 @@
+//! A request for thousands of partitions is decoded and encoded in jobs, and reaches their owners in steps.
+
+use protocol::client::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
+use protocol::client::describe_producers::{DescribeProducersRequest, TopicRequest};
+use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use protocol::client::offset_for_leader_epoch::{
+    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
+use protocol::client::write_txn_markers::{
+    WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
+};
+use protocol::{ApiKey, ErrorCode};
+use sim::assemble::Shape;
+use sim::rig::Rig;
+use sim::rig::clients::{PLAIN, encode};
+
+use crate::wakeups::take_effects_count;
+
+const PARTITIONS_COUNT: i32 = 700;
+
+fn node(has_small_slices: bool, partitions_count: i32) -> Rig {
+    let mut rig = Rig::shards_of(Shape { shards: 2, has_small_slices, ..Shape::default() });
+    rig.topic("t", 1, partitions_count);
+    rig.pass(100);
+    rig.produce("t", 1, 1_700_000_000_000);
+    rig
+}
+
+fn list_offsets(count: i32) -> ListOffsetsRequest<'static> {
+    let latest =
+        |partition_index| ListOffsetsPartition { partition_index, current_leader_epoch: -1, timestamp: -1 };
+    let topics = vec![ListOffsetsTopic { name: "t".into(), partitions: (0..count).map(latest).collect() }];
+    ListOffsetsRequest { replica_id: -1, topics, ..Default::default() }
+}
+
+/// A request of each API for the first partitions of `t`.
+fn requests(count: i32) -> [(ApiKey, i16, Vec<u8>); 5] {
+    let epoch = |partition| OffsetForLeaderPartition { partition, current_leader_epoch: -1, leader_epoch: 5 };
+    let topics =
+        vec![OffsetForLeaderTopic { topic: "t".into(), partitions: (0..count).map(epoch).collect() }];
+    let epochs = OffsetForLeaderEpochRequest { replica_id: -1, topics };
+
+    let topics = vec![TopicRequest { name: "t".into(), partition_indexes: (0..count).collect() }];
+    let producers = DescribeProducersRequest { topics };
+
+    let topics = vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes: (0..count).collect() }];
+    let markers = vec![WritableTxnMarker { producer_id: 7, topics, ..Default::default() }];
+
+    let all = |partition_index| DeleteRecordsPartition { partition_index, offset: -1 };
+    let topics = vec![DeleteRecordsTopic { name: "t".into(), partitions: (0..count).map(all).collect() }];
+    let deletion = DeleteRecordsRequest { topics, timeout_ms: 1_000 };
+    [
+        (ApiKey::ListOffsets, 7, encode(7, &list_offsets(count))),
+        (ApiKey::OffsetForLeaderEpoch, 4, encode(4, &epochs)),
+        (ApiKey::DescribeProducers, 0, encode(0, &producers)),
+        (ApiKey::WriteTxnMarkers, 1, encode(1, &WriteTxnMarkersRequest { markers })),
+        (ApiKey::DeleteRecords, 2, encode(2, &deletion)),
+    ]
+}
+
+#[test]
+fn wide_request_gets_the_response_that_it_would_get_inline() {
+    let [inline, wide] = [false, true].map(|has_small_slices| {
+        let mut rig = node(has_small_slices, 20);
+        // Two partitions are unknown.
+        requests(22).map(|(key, version, body)| {
+            let conn = rig.connect(0, PLAIN);
+            let sent = rig.send_body(conn, key, version, &body);
+            rig.pass(100);
+            rig.body(sent).expect("it is complete")
+        })
+    });
+    assert_eq!(inline, wide);
+}
+
+#[test]
+fn wide_request_reaches_its_owners_over_several_turns() {
+    let mut rig = node(true, 200);
+    // The completions of writes come as the disk delivers them.
+    for (key, version, body) in requests(200).into_iter().take(4) {
+        let conn = rig.connect(0, PLAIN);
+        take_effects_count(&mut rig);
+        let sent = rig.send_body(conn, key, version, &body);
+        rig.pass(100);
+        assert!(rig.body(sent).is_some(), "{key:?}");
+        let count = take_effects_count(&mut rig);
+        assert!(count < 50, "{key:?}: {count}");
+    }
+}
+
+#[test]
+fn wide_requests_are_planned_one_at_a_time_and_small_ones_pass() {
+    let mut rig = node(false, PARTITIONS_COUNT);
+    let conns = [(); 4].map(|()| rig.connect(0, PLAIN));
+    rig.hold().jobs = true;
+    let [first, second, third] =
+        [0, 1, 2].map(|it| rig.send_over(conns[it], 7, &list_offsets(PARTITIONS_COUNT)));
+    let small = rig.send_over(conns[3], 7, &list_offsets(2));
+    assert!(rig.take_response(small).is_some());
+    assert_eq!(rig.running().held_jobs(), 1);
+    rig.hang_up(first);
+    rig.hang_up(second);
+    rig.let_pass();
+    rig.run_jobs();
+    rig.pass(100);
+    let partitions = rig.take_response(third).unwrap().topics.remove(0).partitions;
+    assert_eq!(partitions.len(), PARTITIONS_COUNT as usize);
+    for partition in partitions {
+        assert_eq!(partition.error_code, ErrorCode::None.code());
+        assert_eq!(partition.offset, i64::from(partition.partition_index == 1));
+    }
+}
+
+#[test]
+fn truncated_wide_request_closes_only_its_connection() {
+    let mut rig = node(true, 20);
+    for (key, version, body) in requests(20) {
+        let [broken, intact] = [&body[..body.len() - 9], &body].map(|body| {
+            let conn = rig.connect(0, PLAIN);
+            rig.send_body(conn, key, version, body)
+        });
+        rig.pass(100);
+        assert!(rig.is_closed(broken), "{key:?}");
+        assert!(rig.body(intact).is_some(), "{key:?}");
+    }
+}
