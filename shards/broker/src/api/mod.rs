@@ -68,7 +68,7 @@ use crate::messages::request_head::RequestHead;
 use crate::messages::usage::Access;
 use crate::node::moves::REQUEST_VOTES;
 use crate::node::{ListenerKind, Node};
-use crate::partitions::Partitions;
+use crate::partitions::{self, Partitions};
 use crate::timing::trace::Trace;
 
 /// A response body up to this size is copied, so that it leaves in one send with its header.
@@ -233,7 +233,8 @@ impl Cx<'_> {
         wanted: Option<Vec<PartitionKey>>,
     ) -> Option<ShardResponse> {
         if to == self.node.core {
-            return Some(ShardResponse::LogSizes(self.partitions.sizes(self.node, wanted.as_deref())));
+            let cx = &mut partitions::cx::Cx { now: self.now, node: self.node, effects: self.effects };
+            return Some(ShardResponse::LogSizes(self.partitions.sizes(cx, wanted.as_deref())));
         }
         if self.node.is_stuck(to) {
             return Some(ShardResponse::LogSizes(Vec::new()));

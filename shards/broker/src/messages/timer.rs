@@ -81,6 +81,8 @@ pub enum Timer {
     Tiered,
     /// Applies changed configs to the next topic.
     StaleConfigs,
+    /// Applies the metadata to the next stale replicas.
+    StaleReplicas,
     /// A connection's throttle time has passed.
     Unmute(ConnId),
     /// The deadline of a connection's pending move to another shard.

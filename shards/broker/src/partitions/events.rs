@@ -13,7 +13,7 @@ use super::Partitions;
 use super::cx::Cx;
 use super::data_path::verifications::Verifications;
 use super::data_path::{appends, early, failures, file_work, leading, searches};
-use super::lifecycle::roles;
+use super::lifecycle::changes;
 use super::table::operation::Operation;
 use super::tasks::{free_space, missing_files, retention};
 use crate::messages::ids::{CoreId, PartitionKey, Token};
@@ -27,7 +27,7 @@ use crate::node::Node;
 impl Partitions {
     /// Applies a metadata update.
     pub fn publish(&mut self, cx: &mut Cx<'_>, update: &MetadataUpdate) {
-        self.lifecycle.publish(cx, &mut self.table, &mut self.tasks, update);
+        self.lifecycle.publish(cx, &mut self.table, &mut self.tasks, &self.path, update);
         self.handle_notices(cx);
     }
 
@@ -35,9 +35,22 @@ impl Partitions {
     #[cold]
     pub fn refresh_config(&mut self, cx: &mut Cx<'_>, topic: Uuid) {
         if let Some(entry) = cx.node.refresh(topic) {
-            roles::configure(cx, &mut self.table, &mut self.tasks, vec![entry]);
+            changes::apply_configs(cx, &mut self.table, &mut self.tasks, &self.path, &[entry]);
             self.handle_notices(cx);
         }
+    }
+
+    /// Applies the current metadata to a replica, if it is stale (`table/stale.rs`).
+    #[cold]
+    pub fn refresh(&mut self, cx: &mut Cx<'_>, key: PartitionKey) {
+        self.lifecycle.refresh(cx, &mut self.table, &mut self.tasks, &[key]);
+        self.handle_notices(cx);
+    }
+
+    /// Like [`Self::refresh`] for all replicas, before work that concerns them all.
+    pub fn refresh_all(&mut self, cx: &mut Cx<'_>) {
+        self.lifecycle.refresh_next(cx, &mut self.table, &mut self.tasks, usize::MAX);
+        self.handle_notices(cx);
     }
 
     pub fn on_appended(&mut self, cx: &mut Cx<'_>, token: Token, result: IoResult<()>, buffers: Vec<Bytes>) {
@@ -160,6 +173,10 @@ impl Partitions {
             Timer::Removal => tasks.remover.remove_due(cx, table, |table, node, key, dir| {
                 lifecycle.release_deleted(table, node, key, dir)
             }),
+            Timer::StaleReplicas => {
+                lifecycle.refresh_next(cx, table, tasks, cx.node.identity.slices.step_count);
+                table.stale.end_step(cx.node);
+            }
             Timer::RetryOpen(key) => lifecycle.on_retry_timer(cx, table, tasks, key),
             // Other modules own these timers.
             Timer::Request(_)
@@ -260,6 +277,7 @@ impl Partitions {
 
     /// Starts to close all logs for a clean shutdown.
     pub fn close_all(&mut self, cx: &mut Cx<'_>) {
+        self.refresh_all(cx);
         self.lifecycle.close_all(cx, &mut self.table, &mut self.tasks);
         self.handle_notices(cx);
     }

@@ -86,6 +86,9 @@ impl Partitions {
         if !cx.node.stale_topics.is_empty() {
             self.refresh_config(cx, key.topic);
         }
+        if !self.table.stale.is_empty() {
+            self.refresh(cx, key);
+        }
         match request {
             PartitionRequest::Produce { .. } => {
                 self.path.produce(cx, &mut self.table, requester, key, request)

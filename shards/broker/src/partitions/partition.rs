@@ -499,6 +499,12 @@ impl Partition {
         }
     }
 
+    /// Whether batches are queued, or a Produce, a marker or a DeleteRecords waits for its response.
+    #[must_use]
+    pub(super) fn has_pending_writes(&self) -> bool {
+        self.has_queued() || self.produces.iter().any(|it| !it.is_empty()) || !self.deletions.is_empty()
+    }
+
     /// Whether batches are queued and a write can start.
     #[must_use]
     pub fn may_write(&self) -> bool {

@@ -3,18 +3,18 @@
 use protocol::Mono;
 
 use super::Partitions;
+use super::cx::Cx;
 use super::table::sizes;
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::partition::LogSize;
 use crate::metrics::{ScrubCounts, TailCounts};
-use crate::node::Node;
 use crate::report::{CleanerReport, OngoingStall, RemoteReadsReport};
 
 impl Partitions {
     /// The sizes of the given partitions, or of all, with their future replicas.
-    #[must_use]
-    pub fn sizes(&self, node: &Node, wanted: Option<&[PartitionKey]>) -> Vec<LogSize> {
-        sizes::sizes(&self.table, node, wanted, self.tasks.moves.future_sizes())
+    pub fn sizes(&mut self, cx: &mut Cx<'_>, wanted: Option<&[PartitionKey]>) -> Vec<LogSize> {
+        self.refresh_all(cx);
+        sizes::sizes(&self.table, cx.node, wanted, self.tasks.moves.future_sizes())
     }
 
     /// What requests for these partitions may be waiting for.

@@ -90,7 +90,7 @@ impl Shard {
 pub(super) fn task_of(timer: Timer) -> Task {
     match timer {
         Timer::Coordinator(_) | Timer::Listings => Task::Coordinators,
-        Timer::StaleConfigs => Task::Metadata,
+        Timer::StaleConfigs | Timer::StaleReplicas => Task::Metadata,
         Timer::Wakeups | Timer::WideFetch(_) | Timer::WideRequests => Task::Requests,
         _ => Task::Timers,
     }

@@ -61,4 +61,5 @@ mod topic_configs;
 mod transactions;
 mod undelete;
 mod wakeups;
+mod wide_deltas;
 mod wide_requests;

@@ -1,14 +1,21 @@
-//! A consumer's fetch of thousands of partitions asks their owners in steps (`budget.rs`).
+//! A fetch of thousands of partitions asks their owners in steps (`budget.rs`).
 //!
 //! An entry that waits for its step is like one whose owner is another shard: it is missing, and the fetch
-//! does not complete without it. A follower's fetch is never split, since its offsets acknowledge records in
-//! order.
+//! does not complete without it.
 
 use super::wait::{FetchWait, Stage};
 use super::{fetch_partition, proceed};
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
 use crate::messages::timer::Timer;
+
+/// A follower's incremental fetch is not split, since `acks=all` waits for its offsets, unless it would bring
+/// many stale replicas up to date. A pipelined one never is: later offsets would overtake its own.
+#[cold]
+pub(super) fn may_split(cx: &Cx<'_>, fetch: &FetchWait) -> bool {
+    let is_new = !fetch.session.is_incremental || !cx.partitions.table.stale.is_empty();
+    !fetch.is_from_follower() || (is_new && !fetch.pipelining.is_on())
+}
 
 #[cold]
 pub(super) fn begin(cx: &mut Cx<'_>, fetch: &mut FetchWait) {

@@ -21,6 +21,7 @@
 //! - Logs open in metadata order, except that logs which need a full scan go last.
 
 mod bundle;
+pub mod changes;
 mod closing;
 mod creation;
 mod deleted;
@@ -37,27 +38,24 @@ mod unavailable;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use metadata::topics;
-use metadata::topics::directory::LOST;
 use protocol::{ErrorCode, Map};
 use storage::names::DirName;
 
 use super::cx::Cx;
-use super::data_path::early;
-use super::partition::events::{log_configs, log_deleted};
+use super::data_path::{DataPath, early};
+use super::partition::events::log_configs;
 use super::table::Table;
 use super::table::notice::Notice;
-use super::table::placement::{is_electable, is_wanted, report_dir_again};
+use super::table::placement::is_wanted;
 use super::table::serial_jobs::SerialJobs;
 use super::table::state::{Entry, ReplicaState, Stage, Transition, Unopened};
 use super::tasks::Tasks;
-use crate::health::replica::is_online;
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::job::JobQueue;
 use crate::messages::mesh::{Mesh, MetadataUpdate};
 use crate::node::Node;
 use deleted::Deleted;
-use roles::{apply_role, end_role};
+use roles::end_role;
 
 /// The state of opening, closing and deleting a shard's logs.
 pub(super) struct Lifecycle {
@@ -94,6 +92,7 @@ impl Lifecycle {
         cx: &mut Cx<'_>,
         table: &mut Table,
         tasks: &mut Tasks,
+        path: &DataPath,
         published: &MetadataUpdate,
     ) {
         let layers = Arc::clone(&cx.node.layers);
@@ -106,36 +105,8 @@ impl Lifecycle {
             table.replication.throttles.configure(cx.now.mono, cx.node);
         }
         // Configs first: a smaller ISR is measured against the `min.insync.replicas` that comes with it.
-        roles::configure(cx, table, tasks, changed);
-        for topic in &published.delta.topics {
-            for change in &topic.partitions {
-                let key = PartitionKey { topic: topic.topic.id, partition: change.key };
-                // The delta has the answer, which spares every shard a search of the image for each change.
-                let is_wanted =
-                    change.after.as_ref().is_some_and(|it| it.replicas.contains(&table.identity.id));
-                if !is_wanted && table.identity.shared.owners.assigned(key).is_none() {
-                    // The partition has never been on this broker. Its shard is chosen when it is assigned.
-                    continue;
-                }
-                if table.identity.owner(key) != table.core {
-                    // Only the owning shard needs the preferred log dir.
-                    tasks.moves.take_preferred(&topic.topic.name, key);
-                    continue;
-                }
-                match (is_wanted, table.entries.contains_key(&key)) {
-                    (true, false) => self.enter(table, tasks, cx.node, key, Arc::clone(&topic.topic.name)),
-                    (true, true) => apply_role(cx, table, tasks, key),
-                    (false, true) => {
-                        log_deleted(cx.now.mono, cx.node, &topic.topic.name, key, cx.effects);
-                        self.leave(cx, table, tasks, key);
-                    }
-                    (false, false) => {}
-                }
-                if needs_election(cx.node, key, change.before.as_deref(), change.after.as_deref()) {
-                    report_dir_again(table, cx.node, key);
-                }
-            }
-        }
+        changes::apply_configs(cx, table, tasks, path, &changed);
+        self.apply_delta(cx, table, tasks, path, &published.delta);
         if !published.delta.brokers.is_empty() {
             tasks.restart_lag_checks(cx, table);
             tasks.repairs.recheck_all_holes(cx.node);
@@ -335,22 +306,4 @@ impl Default for Lifecycle {
             truncations: SerialJobs::of(JobQueue::Failover),
         }
     }
-}
-
-/// Whether a partition may lack a leader only because this broker's replica was `LOST`. Kafka's controller
-/// bases the election on the directory assignments from before an AssignReplicasToDirs, so that request has
-/// to be sent twice. An image may skip the `LOST` state.
-fn needs_election(
-    node: &Node,
-    key: PartitionKey,
-    before: Option<&topics::Partition>,
-    after: Option<&topics::Partition>,
-) -> bool {
-    let own = node.identity.id;
-    let is_lost = |partition: &topics::Partition| partition.directory_of(own) == Some(LOST);
-    let Some(after) = after.filter(|after| !is_lost(after) && !after.has_leader()) else { return false };
-    before.is_some_and(is_lost)
-        || (node.image.metadata_version().has_directory_assignment()
-            && is_electable(node, key)
-            && is_online(node, after, own))
 }

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use metadata::topics;
-use protocol::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex};
+use protocol::{BrokerId, ErrorCode, LeaderEpoch};
 
 use crate::messages::ids::PartitionKey;
-use crate::node::{Node, TopicEntry};
+use crate::node::Node;
 use crate::partitions::config::log_config;
 use crate::partitions::cx::Cx;
 use crate::partitions::data_path::leading::settle_leader;
@@ -19,32 +19,27 @@ use crate::partitions::table::placement::is_wanted;
 use crate::partitions::table::state::Entry;
 use crate::partitions::tasks::Tasks;
 
-pub fn configure(cx: &mut Cx<'_>, table: &mut Table, tasks: &mut Tasks, new: Vec<Arc<TopicEntry>>) {
-    for entry in new {
-        for partition in 0..entry.partitions {
-            let key = PartitionKey { topic: entry.id, partition: PartitionIndex(partition) };
-            if let Some(partition) = table.get(key) {
-                partition.config = Arc::clone(&entry.config);
-                let was_tiered = partition.log.config().tiering.is_some();
-                partition.log.set_config(log_config(&entry, cx.node));
-                let is_switched = was_tiered != partition.log.config().tiering.is_some();
-                if partition.assignment.replica_count > 1 && is_wanted(cx.node, key) {
-                    // `min.insync.replicas` or the throttled replicas may have changed.
-                    apply_role(cx, table, tasks, key);
-                }
-                if is_switched {
-                    if let Some(remote) = table.remote_logs.get_mut(&key) {
-                        remote.on_tiering_switched();
-                    }
-                    // Tiering was enabled or disabled: the log start offset must be checkpointed, or
-                    // advanced to the local log start offset.
-                    settle_leader(table, cx.now, cx.node, key);
-                    file_work::start_pending(cx, table, key);
-                }
-            }
-            table.mark_unsynced(key);
-        }
+/// Gives an open log the current configs of its topic.
+pub(super) fn configure(cx: &mut Cx<'_>, table: &mut Table, tasks: &mut Tasks, key: PartitionKey) {
+    let (Some(partition), Some(topic)) = (table.get(key), cx.node.topic(key.topic)) else { return };
+    partition.config = Arc::clone(&topic.config);
+    let was_tiered = partition.log.config().tiering.is_some();
+    partition.log.set_config(log_config(topic, cx.node));
+    let is_switched = was_tiered != partition.log.config().tiering.is_some();
+    if partition.assignment.replica_count > 1 && is_wanted(cx.node, key) {
+        // `min.insync.replicas` or the throttled replicas may have changed.
+        apply_role(cx, table, tasks, key);
     }
+    if is_switched {
+        if let Some(remote) = table.remote_logs.get_mut(&key) {
+            remote.on_tiering_switched();
+        }
+        // Tiering was enabled or disabled: the log start offset must be checkpointed, or advanced to the
+        // local log start offset.
+        settle_leader(table, cx.now, cx.node, key);
+        file_work::start_pending(cx, table, key);
+    }
+    table.mark_unsynced(key);
 }
 
 /// Gives a partition the role that the metadata has for it, and lets the tasks act on that.

@@ -13,6 +13,7 @@ pub(super) mod rejections;
 mod report;
 pub(super) mod serial_jobs;
 pub(super) mod sizes;
+mod stale;
 pub(super) mod state;
 pub mod throttle;
 mod transactions;
@@ -40,6 +41,7 @@ use page_cache::PageCache;
 use protocol::{Mono, Rng, Set};
 use rejections::Rejections;
 use serial_jobs::SerialJobs;
+use stale::StaleReplicas;
 use state::{Entry, ReplicaState, Stage, Unopened};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -53,6 +55,7 @@ pub struct Table {
     pub(super) rng: Rng,
     pub(super) stage: Stage,
     pub(super) entries: Map<PartitionKey, Entry>,
+    pub stale: StaleReplicas,
     /// The subscribers of each partition, whether or not this broker has a replica.
     pub(super) subscribers: Map<PartitionKey, Vec<Requester>>,
     /// The remote segments of this shard's tiered partitions, whether their logs are open or not. Only
@@ -108,6 +111,7 @@ impl Table {
             rng,
             stage: Stage::Blank,
             entries: Map::default(),
+            stale: StaleReplicas::default(),
             subscribers: Map::default(),
             remote_logs: Map::default(),
             restorable: Set::default(),
