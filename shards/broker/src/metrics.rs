@@ -16,6 +16,7 @@ use protocol::records::{BatchError, Invalid, RecordReject, Reject};
 use protocol::{ApiKey, ErrorCode};
 use storage::jobs::open::OpenReport;
 
+use crate::messages::read_only::add_errors;
 use crate::messages::request_head::RequestHead;
 pub use crate::timing::delays::Delays;
 pub use crate::timing::slow::LatencyCounts;
@@ -575,10 +576,7 @@ impl ApiCounts {
     pub fn add_error_counts(&mut self, successes_count: u64, errors: &[(ErrorCode, u64)]) {
         self.successes += successes_count;
         for (code, count) in errors {
-            match self.errors.iter_mut().find(|(known, _)| known == code) {
-                Some((_, known)) => *known += count,
-                None => self.errors.push((*code, *count)),
-            }
+            add_errors(&mut self.errors, *code, *count);
         }
     }
 
@@ -591,11 +589,8 @@ impl ApiCounts {
     pub fn record_error(&mut self, code: ErrorCode) {
         if code == ErrorCode::None {
             self.successes += 1;
-        } else if let Some((_, count)) = self.errors.iter_mut().find(|(other, _)| *other == code) {
-            *count += 1;
         } else {
-            // The list is bounded by the number of Kafka's error codes.
-            self.errors.push((code, 1));
+            add_errors(&mut self.errors, code, 1);
         }
     }
 }

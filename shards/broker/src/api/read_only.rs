@@ -11,16 +11,17 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use protocol::{ApiKey, ErrorCode, Message};
+use protocol::{ApiKey, EncodeError, Message};
 
 use super::table::{self, Handler};
 use super::waiting::Wait;
-use super::{Cx, Outcome, encode};
+use super::{Cx, Outcome};
+use crate::connections::close::CloseReason;
 use crate::connections::reply;
 use crate::messages::client::Client;
 use crate::messages::ids::RequestRef;
 use crate::messages::job::{JobQueue, JobResult};
-use crate::messages::read_only::{ReadOnlyError, ReadOnlyResult, SideEffects};
+use crate::messages::read_only::{ErrorCounts, ReadOnlyError, ReadOnlyResult, SideEffects};
 use crate::messages::request_head::RequestHead;
 use crate::node::snapshot::Snapshot;
 use crate::node::{Listener, ListenerKind, Node};
@@ -83,95 +84,78 @@ impl Output<'_> {
         mut message: impl Message<'m>,
     ) -> Result<(), ReadOnlyError> {
         message.set_throttle_time_ms(throttle_ms);
-        message.each_error_code(&mut |code| self.count_error_code(code));
+        message.each_error_code(&mut |code| self.side_effects.errors.record_code(code));
         Ok(message.encode(self.bytes, version)?)
-    }
-
-    fn count_error_code(&mut self, code: i16) {
-        let SideEffects { successes_count, errors, .. } = &mut self.side_effects;
-        let code = ErrorCode::try_from(code).unwrap_or(ErrorCode::UnknownServerError);
-        if code.is_none() {
-            *successes_count += 1;
-        } else if let Some((_, count)) = errors.iter_mut().find(|(known, _)| *known == code) {
-            *count += 1;
-        } else {
-            errors.push((code, 1));
-        }
     }
 }
 
 /// A read-only request, on a shard or on the quorum's core.
-#[derive(Clone, Copy)]
-pub struct ReadOnlyRequest<'a> {
+pub struct ReadOnlyRequest<B> {
     pub serve: Serve,
     pub head: RequestHead,
-    pub client: &'a Client,
-    pub body: &'a [u8],
+    pub body: B,
 }
 
-impl ReadOnlyRequest<'_> {
+impl<B: AsRef<[u8]>> ReadOnlyRequest<B> {
     /// Appends the response frame to `out`. Returns `None` if the request needs a job.
-    pub fn try_inline(self, node: &mut Node, out: &mut Vec<u8>) -> Option<(Outcome, SideEffects)> {
-        let snapshot = node.snapshot();
+    pub fn try_inline(
+        &self,
+        node: &mut Node,
+        client: &Client,
+        out: &mut Vec<u8>,
+    ) -> Option<(Outcome, SideEffects)> {
         let entries_left =
-            node.identity.slices.inline_entries_count.checked_sub(self.body.len() / ENTRY_SIZE)?;
+            node.identity.slices.inline_entries_count.checked_sub(self.body.as_ref().len() / ENTRY_SIZE)?;
         let from = reply::begin(out, self.head);
-        let output = Output { bytes: out, side_effects: SideEffects::default(), entries_left };
-        let (result, side_effects) = self.run(&snapshot, node.listener(self.client.listener), output);
+        let mut output = Output { bytes: out, side_effects: SideEffects::default(), entries_left };
+        let result = self.run(&node.snapshot(), client, node.listener(client.listener), &mut output);
+        let side_effects = output.side_effects;
         let Err(error) = result.and_then(|()| Ok(reply::end(out, from, 0)?)) else {
             return Some((Outcome::Responded(from), side_effects));
         };
         out.truncate(from);
-        (error != ReadOnlyError::TooLargeForTurn).then(|| (close_for(error, self.head), side_effects))
+        (error != ReadOnlyError::TooLargeForTurn).then(|| (close_for(error), side_effects))
     }
 
-    /// Returns the work of a job for the request with this body.
-    pub fn job<B: AsRef<[u8]> + Send + 'static>(
-        serve: Serve,
-        head: RequestHead,
-        client: &Client,
-        node: &mut Node,
-        body: B,
-    ) -> impl FnOnce() -> Box<ReadOnlyResult> + Send + use<B> {
+    /// Returns the work of a job, which sees the node as it is now.
+    pub fn into_job(self, node: &mut Node, client: &Client) -> impl FnOnce() -> Box<ReadOnlyResult> + use<B> {
         let snapshot = node.snapshot();
         let listener = Arc::clone(node.listener(client.listener));
         let client = client.detached();
         node.metrics.deferred.responses += 1;
-        move || {
-            let mut bytes = Vec::new();
-            let output =
-                Output { bytes: &mut bytes, side_effects: SideEffects::default(), entries_left: usize::MAX };
-            let request = ReadOnlyRequest { serve, head, client: &client, body: body.as_ref() };
-            let (result, side_effects) = request.run(&snapshot, &listener, output);
-            Box::new(ReadOnlyResult { body: result.map(|()| bytes), side_effects })
-        }
+        move || Box::new(Output::collect(|output| self.run(&snapshot, &client, &listener, output)))
     }
 
     fn run(
-        self,
+        &self,
         node: &Snapshot,
+        client: &Client,
         listener: &Listener,
-        mut output: Output<'_>,
-    ) -> (Result<(), ReadOnlyError>, SideEffects) {
-        let cx = ReadCx { node, client: self.client, listener, version: self.head.version };
-        let result = (self.serve)(&cx, &mut output, self.body);
+        output: &mut Output<'_>,
+    ) -> Result<(), ReadOnlyError> {
+        let cx = ReadCx { node, client, listener, version: self.head.version };
+        let result = (self.serve)(&cx, output, self.body.as_ref());
         output.side_effects.decisions = node.audit.take();
-        (result, output.side_effects)
+        result
     }
 }
 
 /// Adds a request's decisions and error codes to its core's audit log and metrics.
 pub fn record(node: &mut Node, key: ApiKey, side_effects: &mut SideEffects) {
     node.audit.add(std::mem::take(&mut side_effects.decisions));
-    node.metrics.api(key).add_error_counts(side_effects.successes_count, &side_effects.errors);
+    let ErrorCounts { successes, errors } = &side_effects.errors;
+    node.metrics.api(key).add_error_counts(*successes, errors);
 }
 
 /// The outcome of a request without a response.
 #[must_use]
-pub fn close_for(error: ReadOnlyError, head: RequestHead) -> Outcome {
+pub fn close_for(error: ReadOnlyError) -> Outcome {
     match error {
         ReadOnlyError::Malformed => Outcome::MALFORMED,
-        ReadOnlyError::Encode(error) => encode(&mut Vec::new(), head, |_, _| Err(error)),
+        ReadOnlyError::Encode(error) => {
+            debug_assert_eq!(error, EncodeError::TooLong, "any other error is a bug in the broker");
+            Outcome::Close(CloseReason::ResponseTooLarge)
+        }
         ReadOnlyError::TooLargeForTurn => Outcome::NO_RESULT,
     }
 }
@@ -186,10 +170,10 @@ pub struct ReadOnlyQueue {
 
 /// Starts a request on a shard.
 pub fn start(cx: &mut Cx<'_>, serve: Serve, body: BytesMut) -> Outcome {
-    let request = ReadOnlyRequest { serve, head: cx.head, client: cx.client, body: &body };
-    if let Some((outcome, mut side_effects)) = request.try_inline(cx.node, &mut cx.effects.bytes) {
+    let request = ReadOnlyRequest { serve, head: cx.head, body: &body };
+    if let Some((outcome, mut side_effects)) = request.try_inline(cx.node, cx.client, &mut cx.effects.bytes) {
         record(cx.node, cx.head.key, &mut side_effects);
-        create(cx, &side_effects.missing_topics);
+        create(cx, side_effects.missing_topics);
         return outcome;
     }
     if !cx.waiting.read_only.has_job {
@@ -208,7 +192,7 @@ pub fn start_job(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     };
     let request = cx.request;
     let head = cx.head;
-    let job = ReadOnlyRequest::job(serve, head, cx.client, cx.node, body);
+    let job = ReadOnlyRequest { serve, head, body }.into_job(cx.node, cx.client);
     cx.effects.job(JobQueue::Large, move |_| JobResult::ReadOnly(request, head.key, job()));
     cx.waiting.read_only.has_job = true;
     cx.wait(Wait::Body(head))
@@ -216,16 +200,15 @@ pub fn start_job(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 
 /// Responds with the result of the request's job.
 pub fn on_result(cx: &mut Cx<'_>, result: ReadOnlyResult) -> Outcome {
-    create(cx, &result.side_effects.missing_topics);
+    create(cx, result.side_effects.missing_topics);
     match result.body {
         Ok(body) => cx.respond_with_body(body),
-        Err(error) => close_for(error, cx.head),
+        Err(error) => close_for(error),
     }
 }
 
-fn create(cx: &mut Cx<'_>, missing_topics: &[String]) {
+fn create(cx: &mut Cx<'_>, missing_topics: Vec<String>) {
     if !missing_topics.is_empty() {
-        let names = Vec::from_iter(missing_topics.iter().map(String::as_str));
-        cx.auto_create.request(cx.node, Some(cx.client), &names, cx.effects);
+        cx.auto_create.request_in_steps(cx.node, cx.client, missing_topics, cx.effects);
     }
 }

@@ -192,6 +192,11 @@ impl Requests {
         self.shared.auto_create.request(node, None, &[name], effects);
     }
 
+    /// See [`AutoCreate::request_next`].
+    pub fn continue_auto_creation(&mut self, node: &mut Node, effects: &mut Effects) {
+        self.shared.auto_create.request_next(node, effects);
+    }
+
     /// For connection events that concern no request.
     pub fn connections(&mut self) -> &mut Connections {
         &mut self.connections

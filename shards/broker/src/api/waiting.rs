@@ -247,7 +247,7 @@ impl Wait {
             (Self::CoordinatorTopic(pending), Wake::Due) => find_coordinator::resume(cx, pending),
             (Self::ProducerId(_), Wake::ProducerIds) => init_producer_id::resume(cx),
             (Self::Body(_), Wake::Body(Ok(body))) => cx.respond_with_body(body.into_vec()),
-            (Self::Body(head), Wake::Body(Err(error))) => read_only::close_for(error.into(), head),
+            (Self::Body(_), Wake::Body(Err(error))) => read_only::close_for(error.into()),
             (Self::Body(_), Wake::ReadOnly(result)) => read_only::on_result(cx, *result),
             (Self::Body(head), Wake::Encoded(mut result)) => {
                 read_only::record(cx.node, head.key, &mut result.side_effects);

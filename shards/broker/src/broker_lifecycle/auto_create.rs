@@ -9,6 +9,7 @@
 //! own settings; why their creation failed is kept for a while, for the members' status and as a back-off.
 
 use std::borrow::Cow;
+use std::collections::VecDeque;
 
 use bytes::Bytes;
 use metadata::config::remote_log::RemoteLogConfig;
@@ -23,6 +24,7 @@ use crate::messages::effect::Effects;
 use crate::messages::ids::{Issuer, Token};
 use crate::messages::log::Level;
 use crate::messages::peer::{Peer, PeerError};
+use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::peers;
 
@@ -41,6 +43,9 @@ const FAILURE_LEN_MAX: usize = 500;
 pub struct AutoCreate {
     names: Set<Box<str>>,
     requests: Map<Token, Vec<Box<str>>>,
+    /// The topics of large requests that wait for a step, with their clients. There are at most
+    /// `IN_FLIGHT_COUNT_MAX` in all.
+    queued: VecDeque<(Client, Vec<String>)>,
     /// The error message of each failed topic, and when it expires. At most `IN_FLIGHT_COUNT_MAX` entries.
     failures: Map<Box<str>, (Mono, String)>,
     /// When a request first waited for each of the coordinators' topics.
@@ -107,6 +112,50 @@ impl AutoCreate {
 
         let topics = names.into_iter().map(|name| topic(&node.identity.config, name)).collect();
         self.send(node, client, topics, effects);
+    }
+
+    /// Like [`Self::request`], for any number of topics. Many are requested in several parts.
+    pub fn request_in_steps(
+        &mut self,
+        node: &mut Node,
+        client: &Client,
+        mut missing: Vec<String>,
+        effects: &mut Effects,
+    ) {
+        if missing.len() <= node.identity.slices.inline_entries_count {
+            return self.request(
+                node,
+                Some(client),
+                &Vec::from_iter(missing.iter().map(String::as_str)),
+                effects,
+            );
+        }
+        let room = IN_FLIGHT_COUNT_MAX - self.queued.iter().map(|(_, names)| names.len()).sum::<usize>();
+        if missing.len() > room {
+            node.metrics.rejected.topic_creations += (missing.len() - room) as u64;
+            let kept = missing.drain(..room).collect();
+            effects.free(std::mem::replace(&mut missing, kept));
+        }
+        if missing.is_empty() {
+            return;
+        }
+        if self.queued.is_empty() {
+            node.steps.push_back(Timer::AutoCreate);
+        }
+        self.queued.push_back((client.detached(), missing));
+    }
+
+    /// One step: requests the next part of the queued topics.
+    pub fn request_next(&mut self, node: &mut Node, effects: &mut Effects) {
+        let Some((client, mut names)) = self.queued.pop_front() else { return };
+        let rest = names.split_off(names.len().min(node.identity.slices.inline_entries_count));
+        self.request(node, Some(&client), &Vec::from_iter(names.iter().map(String::as_str)), effects);
+        if !rest.is_empty() {
+            self.queued.push_front((client, rest));
+        }
+        if !self.queued.is_empty() {
+            node.steps.push_back(Timer::AutoCreate);
+        }
     }
 
     /// Requests a streams group's internal topics in the member's name, except those that are in flight or

@@ -21,9 +21,13 @@ pub enum QuorumJobResult {
     /// The log was synced. Without a plan there was nothing to sync.
     Synced(SyncToken, Option<SyncPlan>, IoResult<()>),
     /// Space for a failed append was requested from the reserve.
-    Allocated { is_granted: bool },
+    Allocated {
+        is_granted: bool,
+    },
     /// The free space was measured after a use of the reserve.
-    SpaceChecked { is_free: bool },
+    SpaceChecked {
+        is_free: bool,
+    },
     /// A snapshot was written.
     Snapshot(SnapshotId, IoResult<SnapshotFile>),
     /// The records for a replica's Fetch were located.
@@ -38,8 +42,7 @@ pub enum QuorumJobResult {
     MarkersRemoved(Vec<(u16, IoResult<()>)>),
     /// The last file work before a fatal error is done; the error.
     Failed(String),
-    /// The result for the pending request of this number.
-    ReadOnly(u64, Box<super::read_only::ReadOnlyResult>),
+    ReadOnly(super::ids::RequestRef, super::request_head::RequestHead, Box<super::read_only::ReadOnlyResult>),
     /// The log was closed.
     Closed,
 }

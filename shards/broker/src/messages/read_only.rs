@@ -30,11 +30,33 @@ impl From<EncodeError> for ReadOnlyError {
 #[derive(Default)]
 pub struct SideEffects {
     pub decisions: Decisions,
-    /// The response's entries without an error, and the counts of its error codes.
-    pub successes_count: u64,
-    pub errors: Vec<(ErrorCode, u64)>,
+    pub errors: ErrorCounts,
     /// The unknown topics that are to be created automatically.
     pub missing_topics: Vec<String>,
+}
+
+/// The error codes of a response and its entries.
+#[derive(Default)]
+pub struct ErrorCounts {
+    pub successes: u64,
+    pub errors: Vec<(ErrorCode, u64)>,
+}
+
+impl ErrorCounts {
+    pub fn record_code(&mut self, code: i16) {
+        match ErrorCode::try_from(code).unwrap_or(ErrorCode::UnknownServerError) {
+            ErrorCode::None => self.successes += 1,
+            code => add_errors(&mut self.errors, code, 1),
+        }
+    }
+}
+
+/// Adds to the count of an error code. The list is bounded by the number of Kafka's error codes.
+pub fn add_errors(errors: &mut Vec<(ErrorCode, u64)>, code: ErrorCode, count: u64) {
+    match errors.iter_mut().find(|(known, _)| *known == code) {
+        Some((_, known)) => *known += count,
+        None => errors.push((code, count)),
+    }
 }
 
 /// What a job has made of a read-only request.

@@ -67,6 +67,8 @@ pub enum Timer {
     WideFetch(RequestRef),
     /// Continues the oldest of the other requests for thousands of partitions.
     WideRequests,
+    /// Requests the next of many topics that are to be created automatically.
+    AutoCreate,
     /// Delivers the next of many events for pending requests.
     Wakeups,
     /// The next deadline of a share-partition: a lock, a retry, or the end of its idle time.

@@ -193,6 +193,7 @@ impl Partitions {
             | Timer::StaleConfigs
             | Timer::WideFetch(_)
             | Timer::WideRequests
+            | Timer::AutoCreate
             | Timer::Wakeups
             | Timer::Listings => {}
         }

@@ -188,6 +188,7 @@ pub struct Quorum {
     connections: Connections,
     operations: Map<Token, Operation>,
     pending_requests: Map<u64, (Origin, i16)>,
+    read_only: serve::ReadOnlyQueue,
     next_request: u64,
     raft_requests: Map<RequestToken, replicas::RaftRequest>,
     forwarding: forward::Forwarding,
@@ -237,6 +238,7 @@ impl Quorum {
             connections: Connections::default(),
             operations: Map::default(),
             pending_requests: Map::default(),
+            read_only: serve::ReadOnlyQueue::default(),
             next_request: 0,
             raft_requests: Map::default(),
             forwarding: forward::Forwarding::default(),
@@ -538,7 +540,9 @@ impl Quorum {
             QuorumJobResult::FileWork(work, result) => self.on_file_work(now, work, result.is_ok()),
             QuorumJobResult::FileSuspect(suspect) => self.on_file_suspect(suspect, effects),
             QuorumJobResult::MarkersRemoved(results) => self.on_markers_removed(now, &results, effects),
-            QuorumJobResult::ReadOnly(number, result) => self.on_read_only_result(number, *result, effects),
+            QuorumJobResult::ReadOnly(request, head, result) => {
+                self.on_read_only_result(request, head, *result, effects)
+            }
             QuorumJobResult::Failed(why) => effects.push(Effect::Fatal(why.into())),
             QuorumJobResult::Closed => {
                 self.running = None;

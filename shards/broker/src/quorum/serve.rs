@@ -1,5 +1,7 @@
 //! Handles controller requests from the cores of this process and from the controller listener.
 
+use std::collections::VecDeque;
+
 use bytes::Bytes;
 use metadata::controller;
 use protocol::enums::{AclOperation, ResourceType};
@@ -28,6 +30,15 @@ use crate::timing::trace::Awaited;
 const PUMPED_SIZE_MAX: usize = 64 << 10;
 const REQUEST_SIZE_MIN: usize = 512;
 
+/// The large read-only requests of the controller listener. As on a shard, one has a job at a time, which
+/// bounds the memory of their responses.
+#[derive(Default)]
+pub(super) struct ReadOnlyQueue {
+    /// At most one for each connection. Some may have lost theirs.
+    queued: VecDeque<(RequestRef, ReadOnlyRequest<Vec<u8>>)>,
+    has_job: bool,
+}
+
 impl Quorum {
     /// Sends a response to its origin. `body` is an error if the response could not be encoded.
     pub(super) fn reply(
@@ -55,20 +66,37 @@ impl Quorum {
         }
     }
 
-    /// Completes the large read-only request with this number.
+    /// Completes the first large read-only request, and starts the next one.
     pub(super) fn on_read_only_result(
         &mut self,
-        number: u64,
+        request: RequestRef,
+        head: RequestHead,
         mut result: ReadOnlyResult,
         effects: &mut Effects,
     ) {
-        let Some((origin @ Origin::Conn { request, head }, _)) = self.pending_requests.remove(&number) else {
-            return;
-        };
         read_only::record(&mut self.node, head.key, &mut result.side_effects);
-        match result.body {
-            Ok(body) => self.reply(origin, Ok(body), effects),
-            Err(error) => self.conclude(request, read_only::close_for(error, head), effects),
+        if self.connections.is_pending(request) {
+            match result.body {
+                Ok(body) => self.reply(Origin::Conn { request, head }, Ok(body), effects),
+                Err(error) => self.conclude(request, read_only::close_for(error), effects),
+            }
+        }
+        self.read_only.has_job = false;
+        self.maybe_start_read_only(effects);
+    }
+
+    fn maybe_start_read_only(&mut self, effects: &mut Effects) {
+        while !self.read_only.has_job
+            && let Some((request, queued)) = self.read_only.queued.pop_front()
+        {
+            let client = self.connections.client(request.conn);
+            let Some(client) = client.filter(|_| self.connections.is_pending(request)) else { continue };
+            let head = queued.head;
+            let job = queued.into_job(&mut self.node, client);
+            effects.job(JobQueue::Large, move |_| {
+                JobResult::Quorum(Box::new(QuorumJobResult::ReadOnly(request, head, job())))
+            });
+            self.read_only.has_job = true;
         }
     }
 
@@ -253,20 +281,17 @@ impl Quorum {
             }
             Handler::ReadOnly(serve) => {
                 let client = self.connections.client(request.conn)?;
-                let inline = ReadOnlyRequest { serve, head, client, body };
+                let inline = ReadOnlyRequest { serve, head, body };
                 if let Some((outcome, mut side_effects)) =
-                    inline.try_inline(&mut self.node, &mut effects.bytes)
+                    inline.try_inline(&mut self.node, client, &mut effects.bytes)
                 {
                     read_only::record(&mut self.node, head.key, &mut side_effects);
                     return Some(outcome);
                 }
-                let job = ReadOnlyRequest::job(serve, head, client, &mut self.node, body.to_vec());
-                self.next_request += 1;
-                let number = self.next_request;
-                self.pending_requests.insert(number, (Origin::Conn { request, head }, head.version));
-                effects.job(JobQueue::Large, move |_| {
-                    JobResult::Quorum(Box::new(QuorumJobResult::ReadOnly(number, job())))
-                });
+                self.read_only
+                    .queued
+                    .push_back((request, ReadOnlyRequest { serve, head, body: body.to_vec() }));
+                self.maybe_start_read_only(effects);
                 None
             }
             Handler::Envelope => {

@@ -20,6 +20,7 @@ impl Shard {
                 requests.continue_wide(&mut turn);
                 self.finish_step(now, effects);
             }
+            Timer::AutoCreate => self.requests.continue_auto_creation(&mut self.node, effects),
             Timer::Wakeups => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.continue_wakeups(&mut turn);

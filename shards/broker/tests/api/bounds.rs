@@ -78,7 +78,7 @@ fn markers_beyond_the_limit_per_broker_are_rejected_and_counted() {
 #[test]
 fn auto_creations_beyond_the_in_flight_limit_are_counted() {
     let mut rig = Rig::shards(&[]);
-    for (numbers, expected) in [(0..10_000, (1, 0)), (9_990..10_002, (0, 2))] {
+    for (numbers, expected) in [(0..10_000, (20, 0)), (9_990..10_002, (0, 2))] {
         let topic =
             |number| MetadataRequestTopic { name: Some(format!("t{number}").into()), ..Default::default() };
         let topics = Some(numbers.map(topic).collect());

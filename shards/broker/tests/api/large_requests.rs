@@ -7,9 +7,10 @@ use protocol::client::describe_configs::{DescribeConfigsRequest, DescribeConfigs
 use protocol::client::list_groups::ListGroupsRequest;
 use protocol::client::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
 use protocol::client::offset_commit::OffsetCommitResponse;
+use sim::assemble::Shape;
 use sim::faults::Kind;
 use sim::rig::Rig;
-use sim::rig::clients::Sent;
+use sim::rig::clients::{CONTROLLER, Sent};
 use sim::rig::groups::{commit, committed, lead, send_offset_fetch};
 use sim::rig::records::{broker, config, partition, uuid};
 
@@ -191,4 +192,25 @@ fn coordinator_that_moves_away_during_a_loan_rejects_its_requests() {
     rig.run_jobs();
     assert_eq!(code(&mut rig, large, PARTITIONS_COUNT), Some(ErrorCode::NotCoordinator));
     assert_eq!(committed(&mut rig, &["a"]), "a=-1,-1");
+}
+
+#[test]
+fn controller_listener_has_one_read_only_job_and_skips_the_requests_of_closed_connections() {
+    let mut rig = Rig::node(Shape::default());
+    let resource =
+        DescribeConfigsResource { resource_type: 2, resource_name: "t".into(), configuration_keys: None };
+    let request = DescribeConfigsRequest { resources: vec![resource; 5_000], ..Default::default() };
+    rig.pass(1_000);
+    rig.hold().jobs = true;
+    let [first, second, third] = [(); 3].map(|()| {
+        let conn = rig.connect(rig.running().shards(), CONTROLLER);
+        rig.send_over(conn, 4, &request)
+    });
+    assert_eq!(rig.running().held_jobs(), 1);
+    rig.hang_up(first);
+    rig.hang_up(second);
+    rig.run_job(0);
+    assert_eq!(rig.running().held_jobs(), 1);
+    rig.run_job(0);
+    assert_eq!(rig.take_response(third).unwrap().results.len(), 5_000);
 }

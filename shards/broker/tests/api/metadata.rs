@@ -1,6 +1,7 @@
 //! The Metadata API, including automatic topic creation.
 
 use ::metadata::topics::directory;
+use broker::messages::peer::PeerRequest;
 use protocol::client::create_topics::CreateTopicsRequest;
 use protocol::client::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
 use protocol::{ApiKey, Uuid};
@@ -118,9 +119,10 @@ fn metadata_handles_ten_thousand_missing_topics_in_one_request() {
         .map(|n| MetadataRequestTopic { name: Some(format!("t{n}").into()), ..Default::default() });
     let response = rig.request(4, &MetadataRequest { topics: Some(topics.collect()), ..Default::default() });
     assert_eq!(response.topics.len(), 10_000);
-    let (_, request) = rig.take_controller_requests().pop().expect("the controller is asked");
-    let create: CreateTopicsRequest<'_> = decode(&request.body, 7);
-    assert_eq!(create.topics.len(), 10_000);
+    rig.pass(10);
+    let count =
+        |(_, request): &(_, PeerRequest)| decode::<CreateTopicsRequest<'_>>(&request.body, 7).topics.len();
+    assert_eq!(Vec::from_iter(rig.take_controller_requests().iter().map(count)), [500; 20]);
 }
 
 #[test]

@@ -34,7 +34,7 @@ impl Lifecycle {
         delta: &Delta,
     ) {
         let own = table.identity.id;
-        // The replica fetchers start when the metadata shows this run's registration, and trust all ISRs then.
+        // The replica fetchers trust all ISRs as soon as the metadata shows this run's registration.
         let is_registration = delta.brokers.iter().filter(|it| it.key == own).any(|it| {
             it.before.as_ref().map(|before| before.epoch) != it.after.as_ref().map(|after| after.epoch)
         });
