@@ -205,7 +205,7 @@ impl Shard {
             JobResult::ResponseBody(request, _) | JobResult::GroupsDecoded(request, _) => *request,
             JobResult::ReadOnly(request, ..) | JobResult::CommitChecked(request, _) => *request,
             JobResult::Planned(request, _) | JobResult::Encoded(request, _) => *request,
-            JobResult::ForwardChecked(request, _) => *request,
+            JobResult::ForwardChecked(request, _) | JobResult::NewSession(request, _) => *request,
             JobResult::TelemetrySubscribed(found) => found.request,
             JobResult::TelemetryPushed(pushed) => pushed.request,
             _ => return None,
@@ -240,6 +240,9 @@ impl Shard {
             }
             JobResult::Planned(_, planned) => self.requests.on_planned(&mut self.node, *planned),
             JobResult::Encoded(request, result) => self.wake(now, request, Wake::Encoded(result), effects),
+            JobResult::NewSession(request, built) => {
+                self.wake(now, request, Wake::NewSession(built), effects)
+            }
             JobResult::ForwardChecked(request, is_decodable) => {
                 self.wake(now, request, Wake::ForwardChecked(is_decodable), effects);
             }

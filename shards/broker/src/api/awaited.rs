@@ -49,7 +49,7 @@ impl Wait {
                 }
             }
             Self::Fetch(fetch) => {
-                is_reading = fetch.awaits_disk();
+                is_reading = fetch.awaits_disk() && fetch.stage != Stage::Recording;
                 let missing = fetch.entries.iter().find(|it| it.result.is_none()).and_then(|it| it.key);
                 let reading = fetch.reader.as_ref().and_then(ColdReader::awaited_partition);
                 trace.partition = missing.or(reading).or(trace.partition);

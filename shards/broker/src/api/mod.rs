@@ -59,6 +59,7 @@ use crate::connections::close::CloseReason;
 use crate::connections::reply::{self, FileRange};
 use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};
+use crate::messages::fetch_session::NewSession;
 use crate::messages::ids::{CoreId, PartitionKey, RequestRef, Requester};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::mesh::Mesh;
@@ -128,6 +129,8 @@ pub struct Scratch {
     pub fetched: Map<(u64, i32), u32>,
     /// The entries of a follower's fetch that are about to be read.
     pub awake_entries: Vec<u32>,
+    /// The session that a job has built for the fetch that starts.
+    pub new_session: Option<Box<NewSession>>,
 }
 
 impl Scratch {

@@ -23,7 +23,7 @@ use crate::api::unknown_partitions::UnknownPartitions;
 use crate::api::wide::{self, WideRequests};
 use crate::api::{Cx, Outcome, fetch, find_coordinator, forward, init_producer_id};
 use crate::messages::coordinator::{CheckedCommit, DecodedGroups};
-use crate::messages::fetch_session::FetchSession;
+use crate::messages::fetch_session::{FetchSession, NewSession};
 use crate::messages::ids::{PartitionKey, RequestRef, Token};
 use crate::messages::io::IoResult;
 use crate::messages::job::ValidatedBatch;
@@ -62,7 +62,7 @@ pub enum Wait {
     CoordinatorTopic(Box<find_coordinator::Pending>),
     /// A block of producer ids.
     ProducerId(RequestHead),
-    /// The job that encodes its response body, or checks its offsets.
+    /// The job that encodes its response body, checks its offsets, or builds its fetch session.
     Body(RequestHead),
     /// The job of another read-only request; the request body is kept.
     ReadOnlyQueue(RequestHead, BytesMut),
@@ -107,6 +107,8 @@ pub enum Wake {
     ReadOnly(Box<ReadOnlyResult>),
     /// A job has encoded the response to a wide request.
     Encoded(Box<ReadOnlyResult>),
+    /// A job has built the session of a full fetch.
+    NewSession(Box<NewSession>),
     /// A job has found out whether the controller can decode the request.
     ForwardChecked(bool),
     /// A job has checked an OffsetCommit; `None` if it is malformed.
@@ -253,6 +255,7 @@ impl Wait {
                 read_only::record(cx.node, head.key, &mut result.side_effects);
                 read_only::on_result(cx, *result)
             }
+            (Self::Body(_), Wake::NewSession(built)) => fetch::new_session::on_built(cx, built),
             (Self::Body(_), Wake::CommitChecked(checked)) => offsets::on_checked(cx, checked.map(|it| *it)),
             (Self::ReadOnlyQueue(_, body), Wake::Due) => read_only::start_job(cx, body),
             (Self::Subscription(_, body), Wake::Subscribed(found)) => telemetry::subscribed(cx, body, *found),

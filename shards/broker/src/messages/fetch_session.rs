@@ -9,8 +9,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bytes::BytesMut;
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Offset, Uuid};
 
+use super::audit::Decisions;
 use super::idle::IdleSnapshot;
 use super::ids::{ConnId, PartitionKey, RequestRef};
 
@@ -38,6 +40,16 @@ pub enum SessionTransfer {
     },
     /// The client has closed the session.
     Close(i32),
+}
+
+/// The session that a job has built for a full fetch (`api/fetch/new_session.rs`).
+pub struct NewSession {
+    /// The body of the request.
+    pub body: BytesMut,
+    pub session: FetchSession,
+    /// The client is a consumer that may read all partitions, and all exist.
+    pub is_readable: bool,
+    pub decisions: Decisions,
 }
 
 #[derive(Debug)]

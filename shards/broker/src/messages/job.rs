@@ -21,6 +21,7 @@ use storage::{Disk, DiskSpace, Loaded, SegmentId};
 use super::audit::Decisions;
 use super::checkpoint::CheckpointTable;
 use super::coordinator::{CheckedCommit, ComputedWork, DecodedGroups, LoadedChunk, ReturnedGroups};
+use super::fetch_session::NewSession;
 use super::ids::{PartitionKey, RequestRef, Token};
 use super::io::IoResult;
 use super::plan::Planned;
@@ -75,6 +76,7 @@ pub enum JobResult {
     Planned(RequestRef, Box<Planned>),
     /// Its response was encoded.
     Encoded(RequestRef, Box<ReadOnlyResult>),
+    NewSession(RequestRef, Box<NewSession>),
     /// Whether the controller can decode a large request.
     ForwardChecked(RequestRef, bool),
     /// A large OffsetCommit was decoded and authorized; `None` if it is malformed.

@@ -130,6 +130,7 @@ impl Partitions {
             | JobResult::ReadOnly(..)
             | JobResult::Planned(..)
             | JobResult::Encoded(..)
+            | JobResult::NewSession(..)
             | JobResult::ForwardChecked(..)
             | JobResult::CommitChecked(..)
             | JobResult::CoordinatorReturned(_)

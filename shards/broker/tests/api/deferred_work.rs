@@ -5,7 +5,7 @@ use protocol::ErrorCode;
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchResponse};
 use sim::assemble::Shape;
 use sim::rig::Rig;
-use sim::rig::clients::Sent;
+use sim::rig::clients::{PLAIN, Sent};
 use sim::rig::numbered::{code, produce};
 use sim::rig::records::{config, partition, uuid};
 use sim::rig::topic::fetch_from;
@@ -96,5 +96,42 @@ fn wide_fetch_waits_for_records_and_leaves_no_watch_if_its_client_disconnects() 
     rig.pass(100);
     assert_eq!(with_records(&mut rig, sent), None);
     rig.produce("t", 17, 1_700_000_000_000);
+    rig.pass(10);
     assert_eq!(with_records(&mut rig, sent), Some(vec![17]));
+}
+
+#[test]
+fn wide_fetch_gets_its_session_from_a_job_and_then_skips_idle_partitions() {
+    let (mut rig, request) = wide_fetch(2);
+    let conn = rig.connect(0, PLAIN);
+    rig.hold().jobs = true;
+    let sent = rig.send_over(conn, 12, &FetchRequest { session_epoch: 0, max_wait_ms: 0, ..request.clone() });
+    rig.pass(10);
+    assert!(rig.take_response(sent).is_none());
+    rig.run_jobs();
+    rig.pass(10);
+    let full = rig.take_response(sent).unwrap();
+    let indexes = full.responses[0].partitions.iter().map(|it| it.partition_index);
+    assert_eq!(Vec::from_iter(indexes), Vec::from_iter((0..PARTITIONS_COUNT).rev()));
+    let next = FetchRequest { session_id: full.session_id, session_epoch: 1, topics: Vec::new(), ..request };
+    let sent = rig.send_over(conn, 12, &next);
+    rig.produce("t", 17, 1_700_000_000_000);
+    rig.pass(10);
+    let partitions = rig.take_response(sent).unwrap().responses.remove(0).partitions;
+    assert_eq!(Vec::from_iter(partitions.iter().map(|it| it.partition_index)), [17]);
+}
+
+#[test]
+fn wide_fetch_with_an_unknown_partition_is_served_without_a_session() {
+    let (mut rig, mut request) = wide_fetch(1);
+    request.topics[0].partitions[0].partition = PARTITIONS_COUNT;
+    let sent = rig.send(12, &FetchRequest { session_epoch: 0, max_wait_ms: 0, ..request });
+    rig.pass(10);
+    let response = rig.take_response(sent).unwrap();
+    assert_eq!(response.session_id, 0);
+    let codes =
+        Vec::from_iter(response.responses.iter().flat_map(|it| &it.partitions).map(|it| it.error_code));
+    let mut expected = vec![0; PARTITIONS_COUNT as usize - 1];
+    expected.push(ErrorCode::UnknownTopicOrPartition.code());
+    assert_eq!(codes, expected);
 }

@@ -9,7 +9,7 @@ use protocol::{ErrorCode, LeaderEpoch, Map, Offset, PartitionIndex, Uuid};
 
 use super::session::Opening;
 use super::wait::{FetchEntry, FetchWait};
-use super::{admission, idle_partitions};
+use super::{admission, idle_partitions, new_session};
 use crate::api::Cx;
 use crate::messages::client::Client;
 use crate::messages::fetch_session::{FetchPosition, FetchSession, Slot, TopicRef, session_size};
@@ -31,7 +31,7 @@ pub fn collect(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Openin
         collect_from_request(&topics, request, &mut cx.scratch.fetched, fetch);
         return reject_absent(&topics, fetch);
     };
-    collect_from_session(&topics, session, fetch);
+    collect_from_session(&topics, session, matches!(opening, Opening::Built), fetch);
     reject_absent(&topics, fetch);
     for entry in fetch.entries.iter().filter(|_| fetch.session.holds_watches) {
         session.members[entry.session_slot.index as usize].entry = entry.id;
@@ -105,12 +105,16 @@ fn update_session(
                 session
             })
         }
+        Opening::Built => {
+            fetch.session.id = new_session::admit(cx)?;
+            cx.fetch_sessions.get(fetch.session.id)
+        }
         Opening::Full | Opening::Sessionless | Opening::Error(_) => None,
     }?;
     cx.client.fetch_session = fetch.session.id;
     let size_before = session.size();
     // A pipelined fetch was applied when it arrived.
-    if !fetch.pipelining.is_on() {
+    if !fetch.pipelining.is_on() && !matches!(opening, Opening::Built) {
         session.rewind();
         for topic in request.topics {
             let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
@@ -160,7 +164,13 @@ fn collect_from_request(
     seen.clear();
 }
 
-fn collect_from_session(topics: &Topics<'_>, session: &mut FetchSession, fetch: &mut FetchWait) {
+/// The topics of a session that `is_built` by a job are authorized already.
+fn collect_from_session(
+    topics: &Topics<'_>,
+    session: &mut FetchSession,
+    is_built: bool,
+    fetch: &mut FetchWait,
+) {
     let mut last: Option<(u64, u32, Option<&Arc<TopicEntry>>)> = None;
     let idle_topics = std::mem::take(&mut session.idle_topics);
     session.take_awake(|slot, member| {
@@ -168,7 +178,7 @@ fn collect_from_session(topics: &Topics<'_>, session: &mut FetchSession, fetch: 
             Some(last @ (number, ..)) if number == member.number => last,
             _ => {
                 let TopicRef { name, id } = &*member.topic;
-                let is_authorized = idle_topics.contains_key(&member.number);
+                let is_authorized = is_built || idle_topics.contains_key(&member.number);
                 let known = if is_authorized { topics.find(name, *id) } else { topics.readable(name, *id) };
                 *last.insert((member.number, fetch.topic(name, *id, metrics_slot(known)), known))
             }

@@ -21,6 +21,7 @@ mod entries;
 pub mod followers;
 pub mod idle_cache;
 pub mod idle_partitions;
+pub mod new_session;
 pub mod pipeline;
 pub mod reader;
 mod remote;
@@ -85,6 +86,9 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         cx.node.send(home, Mesh::FetchSession(SessionTransfer::Close(id)));
     }
     let opening = cx.fetch_sessions.open(id, epoch, by_id, cx.now.mono);
+    if epoch == 0 && body.len() > cx.node.identity.slices.inline_entries_count * new_session::PARTITION_SIZE {
+        return new_session::start(cx, body);
+    }
     begin(cx, request, &opening)
 }
 
@@ -224,14 +228,17 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
             }
         }
         Stage::CacheChecked => read_cold(cx, &mut fetch),
-        Stage::CheckingCache { .. } | Stage::Reading | Stage::Read => {}
+        Stage::CheckingCache { .. } | Stage::Reading | Stage::Read | Stage::Recording | Stage::Recorded => {}
     }
     if fetch.awaits_disk() {
         return cx.wait(Wait::Fetch(fetch));
     }
+    if fetch.entries.len() > cx.node.identity.slices.inline_entries_count && wide::must_record(&fetch) {
+        return wide::begin_recording(cx, fetch);
+    }
     let outcome = response::respond(cx, &mut fetch);
     if fetch.entries.iter().any(|entry| entry.watching || entry.has_waiter) {
-        drop_watches(cx.node, cx.partitions, cx.fetch_sessions, cx.request, &fetch, cx.effects);
+        drop_watches(cx.node, cx.partitions, cx.fetch_sessions, cx.request, &fetch.entries, cx.effects);
     }
     return_session(cx.node, cx.fetch_sessions, fetch.session.id);
     if !cx.waiting.end_fetch(&mut cx.node.timers, cx.request, fetch) {
@@ -265,7 +272,7 @@ pub fn abandon(
         // A partition request in flight may still leave a watch.
         entry.watching |= entry.result.is_none();
     }
-    drop_watches(turn.node, turn.partitions, sessions, request, &fetch, turn.effects);
+    drop_watches(turn.node, turn.partitions, sessions, request, &fetch.entries, turn.effects);
     sessions.abandon(fetch.session.id, request);
     return_session(turn.node, sessions, fetch.session.id);
     // Their buffers must not stay allocated until the fetch is reused.
@@ -499,10 +506,10 @@ fn drop_watches(
     partitions: &mut Partitions,
     sessions: &mut SessionCache,
     request: RequestRef,
-    fetch: &FetchWait,
+    entries: &[FetchEntry],
     effects: &mut Effects,
 ) {
-    for entry in &fetch.entries {
+    for entry in entries {
         let requester = Requester::row_of(node.core, request, entry.id);
         if let Some(key) = entry.key.filter(|_| entry.has_waiter) {
             sessions.idle.remove_waiter(key, requester);

@@ -1,6 +1,7 @@
 //! Encodes a Fetch response: header fields go into the turn's buffer, and records are referenced as ranges.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
 
 use protocol::client::fetch::{EpochEndOffset, LeaderIdAndEpoch, NodeEndpoint};
@@ -11,7 +12,7 @@ use protocol::{ErrorCode, Offset};
 use crate::api::fetch::idle_partitions::may_redirect;
 use crate::api::fetch::pipeline;
 use crate::api::fetch::stream::{self, Source, Stream};
-use crate::api::fetch::wait::{FetchEntry, FetchWait};
+use crate::api::fetch::wait::{FetchEntry, FetchWait, Stage};
 use crate::api::leaders::Leaders;
 use crate::api::{Cx, Outcome};
 use crate::connections::close::CloseReason;
@@ -46,7 +47,9 @@ pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
             throttled.map(|entry| u64::from(entry.granted)).sum(),
         );
     }
-    update_session(cx, fetch);
+    if fetch.session.id != 0 && fetch.stage != Stage::Recorded {
+        update_session(cx, fetch, 0..fetch.entries.len());
+    }
     let reader = fetch.reader.take().map(|reader| reader.retain(|index| fetch.entries[index].is_cold()));
     let from = reply::begin(&mut cx.effects.bytes, fetch.head);
     let out = &mut cx.effects.bytes;
@@ -74,22 +77,23 @@ pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
     stream::resume(cx, Box::new(Stream { head: fetch.head, text, text_sent: 0, parts, reader }))
 }
 
-/// Records the results in the fetch session, and drops unchanged partitions from an incremental response.
-fn update_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
-    if fetch.session.id == 0 {
-        return;
-    }
+/// Records the results of these entries in the fetch session, and drops unchanged partitions from an
+/// incremental response. The last entry ends the fetch's use of the session.
+#[inline(always)]
+pub(super) fn update_session(cx: &mut Cx<'_>, fetch: &mut FetchWait, entries: Range<usize>) {
+    let is_last = entries.end == fetch.entries.len();
     let id = fetch.session.id;
     let incremental = fetch.session.is_incremental;
     let core = cx.node.core;
     let is_from_follower = fetch.is_from_follower();
     let Some((session, cache)) = cx.fetch_sessions.get_with_idle(id) else { return };
-    let is_current = session.pending.take_if(|pending| *pending == cx.request).is_some();
-    if !is_current {
+    if session.pending != Some(cx.request) {
         // The session is borrowed, or another fetch has superseded this one.
         session.scope = None;
+    } else if is_last {
+        session.pending = None;
     }
-    for entry in &mut fetch.entries {
+    for entry in &mut fetch.entries[entries] {
         let Some(result) = &entry.result else { continue };
         let sent = SessionRow {
             error: result.error,
@@ -118,7 +122,7 @@ fn update_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
             entry.result = None;
         }
     }
-    if session.is_uncacheable {
+    if session.is_uncacheable && is_last {
         cx.fetch_sessions.remove(id);
         fetch.session.id = 0;
     }

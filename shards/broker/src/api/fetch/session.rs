@@ -70,6 +70,8 @@ pub enum Opening {
     Sessionless,
     /// A full fetch that may create a session.
     Full,
+    /// Like `Full`, and a job has built the session (`new_session`).
+    Built,
     /// A fetch of the session's partitions, after the request has updated them.
     Incremental(i32),
     /// The request fails with this top-level error.
@@ -201,7 +203,7 @@ impl SessionCache {
         match self.open(id, epoch, by_id, now) {
             Opening::Incremental(id) => self.detach(id).ok_or(ErrorCode::FetchSessionIdNotFound),
             Opening::Error(code) => Err(code),
-            Opening::Full | Opening::Sessionless => Err(ErrorCode::InvalidFetchSessionEpoch),
+            Opening::Full | Opening::Built | Opening::Sessionless => Err(ErrorCode::InvalidFetchSessionEpoch),
         }
     }
 

@@ -121,7 +121,10 @@ pub enum Stage {
     CacheChecked,
     /// For the first pieces of the reader's leading ranges.
     Reading,
+    /// For the steps that record the results of a wide fetch, which are final by now (`wide`).
+    Recording,
     Read,
+    Recorded,
 }
 
 /// A fetch's part in pipelined replication (`pipeline`), from the least to the most.
@@ -412,10 +415,11 @@ impl FetchWait {
         self.is_catch_up || (!self.is_from_follower() && limits.any(|limit| limit > SMALL_BYTES_MAX))
     }
 
-    /// Whether a cold read or a check of the page cache is in flight.
+    /// Whether a cold read or a check of the page cache is in flight, or the results are being recorded.
+    /// Nothing else resumes the fetch then.
     #[must_use]
     pub fn awaits_disk(&self) -> bool {
-        matches!(self.stage, Stage::CheckingCache { .. } | Stage::Reading)
+        matches!(self.stage, Stage::CheckingCache { .. } | Stage::Reading | Stage::Recording)
     }
 
     /// The index of the entry with this id.

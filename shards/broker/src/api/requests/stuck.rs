@@ -55,7 +55,7 @@ impl Requests {
                         }
                     }
                 }
-                Wait::Fetch(fetch) => {
+                Wait::Fetch(fetch) if fetch.missing > 0 => {
                     for row in fetch
                         .entries
                         .iter()
