@@ -210,6 +210,11 @@ pub struct ExpiredWaits {
 /// these paths.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct DeferredCounts {
+    /// Steps that woke pending requests.
+    pub wakeup_steps: u64,
+    pub wide_request_steps: u64,
+    pub wide_fetch_steps: u64,
+    pub stale_replica_steps: u64,
     /// Target assignments that a job computed.
     pub assignments: u64,
     pub load_slices: u64,
@@ -226,6 +231,10 @@ pub struct DeferredCounts {
 
 impl std::ops::AddAssign for DeferredCounts {
     fn add_assign(&mut self, other: Self) {
+        self.wakeup_steps += other.wakeup_steps;
+        self.wide_request_steps += other.wide_request_steps;
+        self.wide_fetch_steps += other.wide_fetch_steps;
+        self.stale_replica_steps += other.stale_replica_steps;
         self.assignments += other.assignments;
         self.load_slices += other.load_slices;
         self.maintenance_slices += other.maintenance_slices;

@@ -5,6 +5,7 @@
 //! requests complete, all logs are read in full, and the node is restarted cleanly.
 
 use broker::Identity;
+use broker::metrics::DeferredCounts;
 use broker::node::identity::LogDirError;
 use protocol::Rng;
 use std::path::PathBuf;
@@ -44,6 +45,7 @@ pub struct Report {
     pub turns: u64,
     /// Nanoseconds simulated.
     pub length: u64,
+    pub deferred: DeferredCounts,
 }
 
 struct World {
@@ -54,6 +56,7 @@ struct World {
     clients: Vec<Option<Box<dyn Client>>>,
     trace: Trace,
     turns: u64,
+    deferred: DeferredCounts,
     draining: bool,
     /// The kind of crash that applies when the disk stops within an operation.
     crash_at: Crash,
@@ -71,7 +74,8 @@ struct World {
 #[must_use]
 pub fn run(seed: u64) -> Report {
     let mut rng = Rng::new(seed);
-    let plan = Plan::new(&mut rng);
+    let mut plan = Plan::new(&mut rng);
+    plan.shape.has_small_slices = seed % 2 == 1;
     let mut world = World::new(plan, rng);
     world.work();
     world.settle();
@@ -98,6 +102,7 @@ impl World {
             clients: Vec::new(),
             trace: Trace::default(),
             turns: 0,
+            deferred: DeferredCounts::default(),
             draining: false,
             crash_at: Crash::Process,
             stopping: false,
@@ -117,6 +122,7 @@ impl World {
             acked: self.model.acked_count,
             read: self.model.read_count,
             turns: self.turns,
+            deferred: self.deferred,
             length: self.stage.queue.now(),
         }
     }
@@ -382,6 +388,9 @@ impl World {
         if let Some(node) = &self.stage.node {
             self.trace.add(node.trace.digest());
             self.turns += node.turns;
+            for shard in (0..node.shards()).filter_map(|core| node.shard(core)) {
+                self.deferred += shard.deferred_counts();
+            }
         }
     }
 

@@ -131,6 +131,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut, planner: impl Planner, finish: Fin
 
 /// Takes the next step of the first wide request.
 pub fn step(cx: &mut Cx<'_>, mut gather: Box<Gather>) -> Outcome {
+    cx.node.metrics.deferred.wide_request_steps += 1;
     let (request, stage) = cx.waiting.wide.queue.pop_front().expect("the step is for the first request");
     let next = match stage {
         Stage::Unplanned(planner, body) => {

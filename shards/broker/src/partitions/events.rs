@@ -175,6 +175,7 @@ impl Partitions {
                 lifecycle.release_deleted(table, node, key, dir)
             }),
             Timer::StaleReplicas => {
+                cx.node.metrics.deferred.stale_replica_steps += 1;
                 lifecycle.refresh_next(cx, table, tasks, cx.node.identity.slices.step_count);
                 table.stale.end_step(cx.node);
             }

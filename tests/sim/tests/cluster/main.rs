@@ -80,7 +80,10 @@ const MARKS: [(usize, &str); 31] = [
 
 /// Runs a seed without the clients and faults in `SIM_WITHOUT`. `SIM_SHRINK` minimizes a failure.
 fn run_seed(seed: u64, profile: FaultProfile) -> Report {
-    run_plan(Plan::new(seed, profile))
+    let mut plan = Plan::new(seed, profile);
+    let has_small_slices = matches!(profile, FaultProfile::Rough) && seed % 3 == 2;
+    plan.nodes.iter_mut().for_each(|node| node.has_small_slices = has_small_slices);
+    run_plan(plan)
 }
 
 fn run_plan(plan: Plan) -> Report {

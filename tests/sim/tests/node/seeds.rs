@@ -1,5 +1,6 @@
 //! Runs the single-node simulation over many seeds.
 
+use broker::metrics::DeferredCounts;
 use sim::{seeds, world};
 
 /// Seeds of the default run, in which each takes about a second of CPU. `sim:node` runs many more, optimised.
@@ -27,8 +28,15 @@ const FOUND: [u64; 14] = [
 
 #[test]
 fn seeded_nodes_keep_their_invariants() {
-    let failed = seeds::run("SIM", COUNT, world::run).failed;
+    let seeds::Outcome { reports, failed } = seeds::run("SIM", COUNT, world::run);
     assert!(failed.is_empty(), "seeds that fail: {failed:?}");
+    let mut deferred = DeferredCounts::default();
+    reports.iter().for_each(|report| deferred += report.deferred);
+    let DeferredCounts { wakeup_steps, wide_request_steps, wide_fetch_steps, stale_replica_steps, .. } =
+        deferred;
+    let counts = [wakeup_steps, wide_request_steps, wide_fetch_steps, stale_replica_steps];
+    println!("steps: {counts:?}");
+    assert!(reports.len() < 100 || !counts.contains(&0), "a deferred path is not reached: {counts:?}");
 }
 
 #[test]

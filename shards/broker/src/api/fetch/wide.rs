@@ -42,6 +42,7 @@ pub(super) fn begin_recording(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Out
 }
 
 pub fn step(cx: &mut Cx<'_>, fetch: Box<FetchWait>) -> Outcome {
+    cx.node.metrics.deferred.wide_fetch_steps += 1;
     match fetch.stage {
         Stage::Waiting => ask_next(cx, fetch),
         Stage::Recording => record_next(cx, fetch),

@@ -15,8 +15,8 @@ use crate::node::Node;
 use crate::partitions::partition::Responses;
 use crate::turn::Turn;
 
-/// A woken fetch, with its response, costs about as much as this many entries of a request.
-const FETCH_ENTRIES_COUNT: usize = 4;
+/// A woken fetch with its response, or a batch with its write, costs as much as this many entries.
+const WAKEUP_ENTRIES_COUNT: usize = 4;
 
 /// A deferred event.
 pub(super) enum Wakeup {
@@ -59,7 +59,7 @@ impl Requests {
     /// Dispatches the batches that a job has validated. Their connection starts no request until the last
     /// one has gone to its owner, so its Produces append in order.
     pub fn on_validated(&mut self, turn: &mut Turn<'_>, batches: Vec<ValidatedBatch>) {
-        let is_wide = batches.len() > turn.node.identity.slices.inline_entries_count;
+        let is_wide = batches.len() * WAKEUP_ENTRIES_COUNT > turn.node.identity.slices.inline_entries_count;
         for batch in batches {
             if is_wide {
                 self.defer(turn.node, batch.request, Wakeup::Validated(Box::new(batch)));
@@ -105,6 +105,7 @@ impl Requests {
 
     /// One step: delivers the oldest deferred events.
     pub fn continue_wakeups(&mut self, turn: &mut Turn<'_>) {
+        turn.node.metrics.deferred.wakeup_steps += 1;
         let count = self.wakeups.len().min(turn.node.identity.slices.step_count);
         let due = Vec::from_iter(self.wakeups.drain(..count));
         if self.wakeups.is_empty() {
@@ -131,7 +132,7 @@ impl Requests {
 
     #[inline]
     fn has_woken_many(&self, node: &Node) -> bool {
-        self.shared.waiting.woken_fetches.len() * FETCH_ENTRIES_COUNT
+        self.shared.waiting.woken_fetches.len() * WAKEUP_ENTRIES_COUNT
             >= node.identity.slices.inline_entries_count
     }
 
