@@ -69,6 +69,8 @@ pub enum Timer {
     WideRequests,
     /// Requests the next of many topics that are to be created automatically.
     AutoCreate,
+    /// Continues to apply the leader's response to a replica fetch of thousands of partitions.
+    FetchResponse(Token),
     /// Delivers the next of many events for pending requests.
     Wakeups,
     /// The next deadline of a share-partition: a lock, a retry, or the end of its idle time.

@@ -196,6 +196,7 @@ impl Partitions {
             | Timer::WideFetch(_)
             | Timer::WideRequests
             | Timer::AutoCreate
+            | Timer::FetchResponse(_)
             | Timer::Wakeups
             | Timer::Listings => {}
         }

@@ -9,6 +9,7 @@
 
 mod out_of_range;
 mod pipeline;
+mod unapplied;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -25,6 +26,7 @@ use super::{Backoff, error_of};
 use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::log::Level;
 use crate::messages::peer::Peer;
+use crate::messages::timer::Timer;
 use crate::node::disk_budget::{Background, WAIT_MS_MAX};
 use crate::partitions::partition::following::{Position, Readiness};
 use crate::partitions::tasks::restore::TierBoundary;
@@ -33,6 +35,7 @@ use crate::turn::Turn;
 
 use out_of_range::OffsetSpec;
 use pipeline::Pipeline;
+use unapplied::Unapplied;
 
 /// How long the next fetch waits for pending appends before it omits their partitions. Also limits its
 /// `MaxWaitMs` while any partition is omitted.
@@ -133,6 +136,10 @@ impl PartitionState {
 
 enum SentRequest {
     Fetch,
+    /// A full fetch of so many partitions that its response is applied in steps.
+    WideFetch,
+    /// That response has arrived.
+    Unapplied(Box<Unapplied>),
     Offsets(Vec<(PartitionKey, (Position, OffsetSpec))>),
     Epochs(Vec<(PartitionKey, (Position, TierBoundary))>),
 }
@@ -310,6 +317,10 @@ impl Fetcher {
         if !self.writing.is_empty() && now < self.append_deadline {
             return Some(self.append_deadline);
         }
+        // A fetch of the first few of many new partitions would keep the others waiting.
+        if self.session.is_new() && !turn.partitions.table.stale.is_empty() {
+            return Some(now.after_ms(1));
+        }
         let size_max = match &mut self.purpose {
             Purpose::CatchUp(pace) if now < pace.paused_until => return Some(pace.paused_until),
             Purpose::CatchUp(pace) => {
@@ -341,10 +352,12 @@ impl Fetcher {
         let Some(request) = self.session.request(turn.node, wait_ms) else { return backoff_end };
         let is_catch_up = matches!(self.purpose, Purpose::CatchUp(_));
         let max_bytes = request.max_bytes.min(size_max);
-        let may_pipeline = self.may_pipeline(turn, wait_ms_max);
+        let is_wide =
+            self.session.is_new() && self.session.len() > turn.node.identity.slices.inline_entries_count;
+        let may_pipeline = !is_wide && self.may_pipeline(turn, wait_ms_max);
         let request = FetchRequest { max_bytes, is_catch_up, may_pipeline, ..request };
         self.may_wait = i64::from(wait_ms) > BRIEF_WAIT_MS_MAX;
-        self.send(turn, &request, SentRequest::Fetch);
+        self.send(turn, &request, if is_wide { SentRequest::WideFetch } else { SentRequest::Fetch });
         None
     }
 
@@ -354,13 +367,29 @@ impl Fetcher {
         states.filter(|state| state.backoff.failures >= Backoff::LASTING_COUNT).count()
     }
 
+    /// Applies the next partitions of the response to `token`, if this fetcher has it.
+    pub fn continue_response(&mut self, turn: &mut Turn<'_>, token: Token) {
+        if let Some((sent, SentRequest::Unapplied(unapplied))) = &self.in_flight
+            && *sent == token
+        {
+            self.on_response(turn, Some(&unapplied.body.clone()));
+        }
+    }
+
     /// `body` is `None` if the request failed.
     pub fn on_response(&mut self, turn: &mut Turn<'_>, body: Option<&Bytes>) {
-        let result = match self.in_flight.take() {
+        let mut unapplied = match self.in_flight.take() {
             Some((_, SentRequest::Offsets(sent))) => return self.on_offsets(turn, sent, body),
             Some((_, SentRequest::Epochs(sent))) => return self.on_epochs(turn, sent, body),
-            _ => self.on_fetched(turn, body),
+            Some((token, SentRequest::WideFetch)) => body.and_then(Unapplied::decode).map(|it| (token, it)),
+            Some((token, SentRequest::Unapplied(unapplied))) => Some((token, unapplied)),
+            _ => None,
         };
+        let result = self.on_fetched(turn, body, unapplied.as_mut().map(|(_, it)| &mut **it));
+        if let Some((token, rest)) = unapplied.filter(|(_, it)| !it.is_empty()) {
+            self.in_flight = Some((token, SentRequest::Unapplied(rest)));
+            return turn.node.steps.push_back(Timer::FetchResponse(token));
+        }
         self.is_disconnected = body.is_none();
         let Err(error) = result else {
             self.connected_until = turn.now.mono.after_ms(CONNECTED_MS);
@@ -466,15 +495,24 @@ impl Fetcher {
     }
 
     /// The response to an ordinary fetch has a window of one, unless it starts a pipeline.
-    fn on_fetched(&mut self, turn: &mut Turn<'_>, body: Option<&Bytes>) -> Result<(), ErrorCode> {
+    fn on_fetched(
+        &mut self,
+        turn: &mut Turn<'_>,
+        body: Option<&Bytes>,
+        mut unapplied: Option<&mut Unapplied>,
+    ) -> Result<(), ErrorCode> {
         let body = body.ok_or(ErrorCode::NetworkException)?;
-        let response = peers::read::<FetchRequest<'_>>(body).map_err(|_| ErrorCode::CorruptMessage)?;
+        let response = match &mut unapplied {
+            Some(unapplied) => unapplied.next_part(body, turn.node.identity.slices.step_count),
+            None => peers::read::<FetchRequest<'_>>(body).map_err(|_| ErrorCode::CorruptMessage)?,
+        };
+        let is_last = unapplied.is_none_or(|it| it.is_empty());
         if response.error_code != 0 {
             return Err(error_of(response.error_code));
         }
         let now = turn.now.mono;
         let is_pipelined = self.pipeline.is_some();
-        if !is_pipelined {
+        if !is_pipelined && is_last {
             self.session.on_response(response.session_id);
             self.append_deadline = now.after_ms(APPEND_WAIT_MS_MAX);
             if response.window > 1 && response.session_id != 0 {
@@ -546,7 +584,7 @@ impl Fetcher {
                 }
             }
         }
-        if let Purpose::CatchUp(pace) = &mut self.purpose {
+        if let (Purpose::CatchUp(pace), true) = (&mut self.purpose, is_last) {
             pace.on_response(now, allowed_at);
         }
         if self.pipeline.as_mut().is_some_and(|pipeline| !pipeline.on_response(response.window)) {

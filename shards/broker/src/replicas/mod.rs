@@ -83,6 +83,14 @@ impl Replicas {
         }
     }
 
+    /// One step of a response for thousands of partitions.
+    pub fn continue_response(&mut self, turn: &mut Turn<'_>, token: Token) {
+        if !turn.partitions.table.are_closing() {
+            self.is_dirty = true;
+            self.sources.values_mut().for_each(|source| source.continue_response(turn, token));
+        }
+    }
+
     /// Completes held Produces, or queries the new leaders about them.
     #[cold]
     pub fn check_held(&mut self, turn: &mut Turn<'_>) {

@@ -52,6 +52,15 @@ impl Session {
         }
     }
 
+    /// Whether the next request is a full fetch.
+    pub fn is_new(&self) -> bool {
+        self.epoch == 0
+    }
+
+    pub fn len(&self) -> usize {
+        self.positions.len()
+    }
+
     pub fn position(&self, key: PartitionKey) -> Option<Position> {
         self.positions.get(&key).map(|(position, _)| *position)
     }

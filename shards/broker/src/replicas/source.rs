@@ -55,6 +55,13 @@ impl Source {
         fetchers.find(|fetcher| fetcher.awaits(token, has_failed)).inspect(|_| self.responses_count += 1)
     }
 
+    /// See [`Fetcher::continue_response`].
+    pub fn continue_response(&mut self, turn: &mut Turn<'_>, token: Token) {
+        for fetcher in [&mut self.tail, &mut self.bulk, &mut self.catch_up] {
+            fetcher.continue_response(turn, token);
+        }
+    }
+
     pub fn failed_count(&self) -> usize {
         self.tail.failed_count() + self.bulk.failed_count() + self.catch_up.failed_count()
     }

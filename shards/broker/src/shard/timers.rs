@@ -21,6 +21,11 @@ impl Shard {
                 self.finish_step(now, effects);
             }
             Timer::AutoCreate => self.requests.continue_auto_creation(&mut self.node, effects),
+            Timer::FetchResponse(token) => {
+                let (replicas, mut turn) = self.replicas(now, effects);
+                replicas.continue_response(&mut turn, token);
+                self.finish_step(now, effects);
+            }
             Timer::Wakeups => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.continue_wakeups(&mut turn);

@@ -19,4 +19,5 @@ mod slow;
 mod tail;
 mod timing;
 mod truncation;
+mod wide;
 mod windows;
