@@ -243,8 +243,8 @@ impl Shard {
             JobResult::NewSession(request, built) => {
                 self.wake(now, request, Wake::NewSession(built), effects)
             }
-            JobResult::ForwardChecked(request, is_decodable) => {
-                self.wake(now, request, Wake::ForwardChecked(is_decodable), effects);
+            JobResult::ForwardChecked(request, is_valid) => {
+                self.wake(now, request, Wake::ForwardChecked(is_valid), effects);
             }
             JobResult::CommitChecked(request, result) => {
                 let (checked, decisions) = result.map(|result| *result).unzip();

@@ -21,14 +21,22 @@ use protocol::enums::AclOperation;
 use protocol::wire::Reader;
 use protocol::{ApiKey, ErrorCode, Map};
 
+use super::read_only::{self, Output};
 use super::waiting::Wait;
 use super::{Cx, Outcome, forward};
-use crate::connections::close::CloseReason;
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
 use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::read_only::ReadOnlyError;
+use crate::messages::request_head::RequestHead;
 use crate::messages::security::{SecurityChange, SecurityVerdicts};
 use crate::node::{Node, loggers};
+
+/// About the size of a resource with one config in a request.
+const RESOURCE_SIZE: usize = 32;
+/// The resources that only the controller validates.
+const CONTROLLER_KINDS: [ResourceKind; 3] =
+    [ResourceKind::TOPIC, ResourceKind::CLIENT_METRICS, ResourceKind::GROUP];
 
 /// A resource of the request and the broker's verdict on it. `None` leaves the decision to the controller.
 pub struct Row {
@@ -50,7 +58,42 @@ struct Verdict {
 
 type Rejection = (ErrorCode, String);
 
-pub fn start_incremental(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
+/// Starts either API. A large request is checked in a job, and forwarded unchanged if all of it is left to
+/// the controller.
+pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
+    if body.len() <= cx.node.identity.slices.inline_entries_count * RESOURCE_SIZE {
+        return start_inline(cx, body.freeze());
+    }
+    let head = cx.head;
+    forward::start_with_job(cx, body.freeze(), move |body| plain_rows(head, body).is_some())
+}
+
+pub fn start_inline(cx: &mut Cx<'_>, body: Bytes) -> Outcome {
+    match cx.head.key {
+        ApiKey::IncrementalAlterConfigs => start_incremental(cx, body),
+        _ => start_legacy(cx, body),
+    }
+}
+
+/// The resources of a request, unless the broker has a verdict on any, or has to validate it.
+fn plain_rows(head: RequestHead, body: &[u8]) -> Option<Vec<Row>> {
+    let reader = &mut Reader::new(body);
+    let (rows, is_well_formed) = if head.key == ApiKey::IncrementalAlterConfigs {
+        let resources =
+            incremental::IncrementalAlterConfigsRequest::decode(reader, head.version).ok()?.resources;
+        let is_well_formed =
+            resources.iter().all(|it| Changes::Incremental(&changes_of(it)).check_form().is_ok());
+        (rows(resources.iter().map(|it| (it.resource_type, &*it.resource_name))), is_well_formed)
+    } else {
+        let resources = legacy::AlterConfigsRequest::decode(reader, head.version).ok()?.resources;
+        let is_well_formed = resources.iter().all(|it| Changes::Replace(&values_of(it)).check_form().is_ok());
+        (rows(resources.iter().map(|it| (it.resource_type, &*it.resource_name))), is_well_formed)
+    };
+    let is_plain = |row: &Row| row.verdict.is_none() && CONTROLLER_KINDS.contains(&ResourceKind(row.kind));
+    (is_well_formed && !rows.is_empty() && rows.iter().all(is_plain)).then_some(rows)
+}
+
+fn start_incremental(cx: &mut Cx<'_>, body: Bytes) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = incremental::IncrementalAlterConfigsRequest::decode(&mut Reader::new(&body), version)
     else {
@@ -76,7 +119,7 @@ pub fn start_incremental(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 .map(Verdict::from)
         };
     }
-    validate_security(cx, Alteration { rows, body: body.freeze() }, security)
+    validate_security(cx, Alteration { rows, body }, security)
 }
 
 /// Handles an IncrementalAlterConfigs for loggers alone on a controller listener. Loggers are local to a
@@ -122,7 +165,11 @@ fn changes_of<'a>(resource: &'a incremental::AlterConfigsResource<'_>) -> Vec<Ch
         .collect()
 }
 
-pub fn start_legacy(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
+fn values_of<'a>(resource: &'a legacy::AlterConfigsResource<'_>) -> Vec<(&'a str, Option<&'a str>)> {
+    resource.configs.iter().map(|config| (&*config.name, config.value.as_deref())).collect()
+}
+
+fn start_legacy(cx: &mut Cx<'_>, body: Bytes) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = legacy::AlterConfigsRequest::decode(&mut Reader::new(&body), version) else {
         return Outcome::MALFORMED;
@@ -133,14 +180,13 @@ pub fn start_legacy(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         if row.verdict.is_some() {
             continue;
         }
-        let values: Vec<(&str, Option<&str>)> =
-            resource.configs.iter().map(|config| (&*config.name, config.value.as_deref())).collect();
+        let values = values_of(resource);
         row.verdict = check(cx.node, cx.client, row, Changes::Replace(&values), request.validate_only)
             .map(|change| security.extend(change.map(|change| (index, change))))
             .err()
             .map(Verdict::from);
     }
-    validate_security(cx, Alteration { rows, body: body.freeze() }, security)
+    validate_security(cx, Alteration { rows, body }, security)
 }
 
 /// `changes` has the index of each resource in the request.
@@ -172,7 +218,7 @@ pub fn on_validated(cx: &mut Cx<'_>, mut alteration: Alteration, verdicts: Secur
 /// Forwards the resources without a verdict, or responds at once if there are none.
 fn forward_accepted(cx: &mut Cx<'_>, Alteration { rows, body }: Alteration) -> Outcome {
     if rows.iter().all(|row| row.verdict.is_some()) {
-        return respond(cx, rows, &Map::default());
+        return respond(cx, |head, throttle_ms, out| encode(head, throttle_ms, rows, &Map::default(), out));
     }
     let mut reader = Reader::new(&body);
     let version = cx.head.version;
@@ -231,7 +277,7 @@ fn check(
     }
     changes.check_form().map_err(to_rejection)?;
     match kind {
-        ResourceKind::TOPIC | ResourceKind::CLIENT_METRICS | ResourceKind::GROUP => Ok(None),
+        _ if CONTROLLER_KINDS.contains(&kind) => Ok(None),
         ResourceKind::BROKER => {
             let scope = if name.is_empty() { Scope::Cluster } else { Scope::Broker };
             if scope == Scope::Broker {
@@ -376,29 +422,57 @@ type Results = Map<(i8, String), (i16, Option<String>)>;
 
 /// Merges the broker's verdicts with the controller's response.
 pub fn finish(cx: &mut Cx<'_>, rows: Vec<Row>, body: &[u8]) -> Outcome {
+    respond(cx, |head, throttle_ms, out| encode(head, throttle_ms, rows, &results_of(head, body)?, out))
+}
+
+/// Like [`finish`], in a job, for a `request` that was forwarded unchanged.
+pub fn finish_in_job(cx: &mut Cx<'_>, request: Bytes, body: Bytes) -> Outcome {
+    let head = cx.head;
+    let throttle_ms = cx.client.throttle_ms();
+    read_only::encode_in_job(cx, move |out| {
+        let rows = plain_rows(head, &request).ok_or(ReadOnlyError::Malformed)?;
+        encode(head, throttle_ms, rows, &results_of(head, &body)?, out)
+    })
+}
+
+fn respond(
+    cx: &mut Cx<'_>,
+    write: impl FnOnce(RequestHead, i32, &mut Output<'_>) -> Result<(), ReadOnlyError>,
+) -> Outcome {
+    let result = Output::collect(|out| write(cx.head, cx.client.throttle_ms(), out));
+    read_only::on_encoded(cx, result)
+}
+
+fn results_of(head: RequestHead, body: &[u8]) -> Result<Results, ReadOnlyError> {
     let mut reader = Reader::new(body);
-    let version = cx.head.version;
+    let version = head.version;
     let mut results = Results::default();
     let mut add = |kind, name: Cow<'_, str>, code, message: Option<Cow<'_, str>>| {
         results.insert((kind, name.into_owned()), (code, message.map(Cow::into_owned)));
     };
-    if cx.head.key == ApiKey::IncrementalAlterConfigs {
+    if head.key == ApiKey::IncrementalAlterConfigs {
         let decoded = incremental::IncrementalAlterConfigsResponse::decode(&mut reader, version);
         let Ok(responses) = decoded.map(|it| it.responses.into_iter()) else {
-            return Outcome::Close(CloseReason::Controller);
+            return Err(ReadOnlyError::Controller);
         };
         responses.for_each(|it| add(it.resource_type, it.resource_name, it.error_code, it.error_message));
     } else {
         let decoded = legacy::AlterConfigsResponse::decode(&mut reader, version);
         let Ok(responses) = decoded.map(|it| it.responses.into_iter()) else {
-            return Outcome::Close(CloseReason::Controller);
+            return Err(ReadOnlyError::Controller);
         };
         responses.for_each(|it| add(it.resource_type, it.resource_name, it.error_code, it.error_message));
     }
-    respond(cx, rows, &results)
+    Ok(results)
 }
 
-fn respond(cx: &mut Cx<'_>, rows: Vec<Row>, results: &Results) -> Outcome {
+fn encode(
+    head: RequestHead,
+    throttle_ms: i32,
+    rows: Vec<Row>,
+    results: &Results,
+    out: &mut Output<'_>,
+) -> Result<(), ReadOnlyError> {
     let rows = rows.into_iter().map(|row| {
         let (code, message) = match row.verdict {
             Some(verdict) => (verdict.code.code(), verdict.message),
@@ -409,7 +483,7 @@ fn respond(cx: &mut Cx<'_>, rows: Vec<Row>, results: &Results) -> Outcome {
         };
         (row.kind, row.name, code, message)
     });
-    if cx.head.key == ApiKey::IncrementalAlterConfigs {
+    if head.key == ApiKey::IncrementalAlterConfigs {
         let responses = rows.map(|(kind, name, code, message)| incremental::AlterConfigsResourceResponse {
             error_code: code,
             error_message: message.map(Cow::Owned),
@@ -417,7 +491,11 @@ fn respond(cx: &mut Cx<'_>, rows: Vec<Row>, results: &Results) -> Outcome {
             resource_name: Cow::Owned(name),
         });
         let responses = responses.collect();
-        return cx.respond(incremental::IncrementalAlterConfigsResponse { responses, ..Default::default() });
+        return out.encode(
+            head.version,
+            throttle_ms,
+            incremental::IncrementalAlterConfigsResponse { responses, ..Default::default() },
+        );
     }
     let responses = rows.map(|(kind, name, code, message)| legacy::AlterConfigsResourceResponse {
         error_code: code,
@@ -425,5 +503,9 @@ fn respond(cx: &mut Cx<'_>, rows: Vec<Row>, results: &Results) -> Outcome {
         resource_type: kind,
         resource_name: Cow::Owned(name),
     });
-    cx.respond(legacy::AlterConfigsResponse { responses: responses.collect(), ..Default::default() })
+    out.encode(
+        head.version,
+        throttle_ms,
+        legacy::AlterConfigsResponse { responses: responses.collect(), ..Default::default() },
+    )
 }

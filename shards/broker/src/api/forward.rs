@@ -60,11 +60,26 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             Outcome::MALFORMED
         };
     }
+    start_with_job(cx, body, move |body| is_decodable(key, version, body))
+}
+
+/// Forwards a request unchanged if it passes `check`, which runs in a job.
+pub fn start_with_job(
+    cx: &mut Cx<'_>,
+    body: Bytes,
+    check: impl FnOnce(&[u8]) -> bool + Send + 'static,
+) -> Outcome {
     let request = cx.request;
     let forward = Forward::new(cx, body.clone(), None);
-    cx.effects
-        .job(JobQueue::Large, move |_| JobResult::ForwardChecked(request, is_decodable(key, version, &body)));
+    cx.effects.job(JobQueue::Large, move |_| JobResult::ForwardChecked(request, check(&body)));
     cx.wait(Wait::Forward(forward))
+}
+
+pub fn on_check_failed(cx: &mut Cx<'_>, forward: Forward) -> Outcome {
+    match alters_configs(forward.head.key) {
+        true => alter_configs::start_inline(cx, forward.request.body),
+        false => Outcome::MALFORMED,
+    }
 }
 
 /// Forwards `body` on the client's behalf. The verdicts in `rows` are merged into the controller's response.
@@ -109,10 +124,17 @@ pub fn on_response(cx: &mut Cx<'_>, mut forward: Box<Forward>, result: Result<By
     if let Some(rows) = forward.rows {
         return alter_configs::finish(cx, rows, &body);
     }
+    if alters_configs(forward.head.key) {
+        return alter_configs::finish_in_job(cx, forward.request.body, body);
+    }
     super::encode(&mut cx.effects.bytes, forward.head, |out, _| {
         out.extend_from_slice(&body);
         Ok(())
     })
+}
+
+fn alters_configs(key: ApiKey) -> bool {
+    matches!(key, ApiKey::AlterConfigs | ApiKey::IncrementalAlterConfigs)
 }
 
 /// Whether the controller can decode the body.

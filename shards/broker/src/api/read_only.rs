@@ -152,6 +152,7 @@ pub fn record(node: &mut Node, key: ApiKey, side_effects: &mut SideEffects) {
 pub fn close_for(error: ReadOnlyError) -> Outcome {
     match error {
         ReadOnlyError::Malformed => Outcome::MALFORMED,
+        ReadOnlyError::Controller => Outcome::Close(CloseReason::Controller),
         ReadOnlyError::Encode(error) => {
             debug_assert_eq!(error, EncodeError::TooLong, "any other error is a bug in the broker");
             Outcome::Close(CloseReason::ResponseTooLarge)
@@ -196,6 +197,23 @@ pub fn start_job(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     cx.effects.job(JobQueue::Large, move |_| JobResult::ReadOnly(request, head.key, job()));
     cx.waiting.read_only.has_job = true;
     cx.wait(Wait::Body(head))
+}
+
+/// Has a job write the large response of a request that is not read-only.
+pub fn encode_in_job(
+    cx: &mut Cx<'_>,
+    write: impl FnOnce(&mut Output<'_>) -> Result<(), ReadOnlyError> + Send + 'static,
+) -> Outcome {
+    let request = cx.request;
+    cx.node.metrics.deferred.responses += 1;
+    cx.effects.job(JobQueue::Large, move |_| JobResult::Encoded(request, Box::new(Output::collect(write))));
+    cx.wait(Wait::Body(cx.head))
+}
+
+/// Responds with what [`Output::collect`] has returned.
+pub fn on_encoded(cx: &mut Cx<'_>, mut result: ReadOnlyResult) -> Outcome {
+    record(cx.node, cx.head.key, &mut result.side_effects);
+    on_result(cx, result)
 }
 
 /// Responds with the result of the request's job.

@@ -86,7 +86,7 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     CreateAcls:                            Controller,                                   Controller;
     DeleteAcls:                            Controller,                                   Controller;
     DescribeConfigs:                       ReadOnly(describe_configs::serve),            ReadOnly(describe_configs::serve);
-    AlterConfigs:                          Shard(alter_configs::start_legacy),            Controller;
+    AlterConfigs:                          Shard(alter_configs::start),                   Controller;
     AlterReplicaLogDirs:                   Shard(alter_replica_log_dirs::start),         Unsupported;
     DescribeLogDirs:                       Shard(describe_log_dirs::start),              Unsupported;
     SaslAuthenticate:                      Node(sasl::authenticate),                     Node(sasl::authenticate);
@@ -97,7 +97,7 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     DescribeDelegationToken:               Shard(delegation_tokens::describe),           Node(delegation_tokens::reject_describe);
     DeleteGroups:                          Shard(administration::delete),               Unsupported;
     ElectLeaders:                          Controller,                                   Controller;
-    IncrementalAlterConfigs:               Shard(alter_configs::start_incremental),      Controller;
+    IncrementalAlterConfigs:               Shard(alter_configs::start),                  Controller;
     AlterPartitionReassignments:           Controller,                                   Controller;
     ListPartitionReassignments:            Controller,                                   Controller;
     OffsetDelete:                          Shard(offsets::delete),                      Unsupported;

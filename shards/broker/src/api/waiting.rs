@@ -109,7 +109,7 @@ pub enum Wake {
     Encoded(Box<ReadOnlyResult>),
     /// A job has built the session of a full fetch.
     NewSession(Box<NewSession>),
-    /// A job has found out whether the controller can decode the request.
+    /// A job has found out whether the request may be forwarded unchanged.
     ForwardChecked(bool),
     /// A job has checked an OffsetCommit; `None` if it is malformed.
     CommitChecked(Option<Box<CheckedCommit>>),
@@ -242,7 +242,7 @@ impl Wait {
             (Self::Window(..), Wake::Due | Wake::Expedite) => fetch::pipeline::start(cx),
             (Self::Forward(forward), Wake::Peer(result)) => forward::on_response(cx, forward, result),
             (Self::Forward(forward), Wake::Due | Wake::ForwardChecked(true)) => forward::send(cx, forward),
-            (Self::Forward(_), Wake::ForwardChecked(false)) => Outcome::MALFORMED,
+            (Self::Forward(forward), Wake::ForwardChecked(false)) => forward::on_check_failed(cx, *forward),
             (Self::Alteration(_, alteration), Wake::SecurityValidated(verdicts)) => {
                 alter_configs::on_validated(cx, *alteration, *verdicts)
             }
@@ -251,10 +251,7 @@ impl Wait {
             (Self::Body(_), Wake::Body(Ok(body))) => cx.respond_with_body(body.into_vec()),
             (Self::Body(_), Wake::Body(Err(error))) => read_only::close_for(error.into()),
             (Self::Body(_), Wake::ReadOnly(result)) => read_only::on_result(cx, *result),
-            (Self::Body(head), Wake::Encoded(mut result)) => {
-                read_only::record(cx.node, head.key, &mut result.side_effects);
-                read_only::on_result(cx, *result)
-            }
+            (Self::Body(_), Wake::Encoded(result)) => read_only::on_encoded(cx, *result),
             (Self::Body(_), Wake::NewSession(built)) => fetch::new_session::on_built(cx, built),
             (Self::Body(_), Wake::CommitChecked(checked)) => offsets::on_checked(cx, checked.map(|it| *it)),
             (Self::ReadOnlyQueue(_, body), Wake::Due) => read_only::start_job(cx, body),

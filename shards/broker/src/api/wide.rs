@@ -16,7 +16,7 @@ use coordinator::messages::Client as GroupClient;
 use protocol::{Message, PartitionIndex, Uuid};
 
 use super::gather::{Finish, Gather};
-use super::read_only::{Output, ReadCx};
+use super::read_only::{self, ReadCx};
 use super::waiting::Wait;
 use super::{Cx, Outcome};
 use crate::coordinators;
@@ -160,15 +160,10 @@ pub fn finish<R: Respond>(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         return cx.respond(R::response(gather));
     }
     let gather = std::mem::replace(gather, *Gather::new(gather.head, gather.finish));
-    let request = cx.request;
     let throttle_ms = cx.client.throttle_ms();
-    cx.node.metrics.deferred.responses += 1;
-    cx.effects.job(JobQueue::Large, move |_| {
-        let encode =
-            |out: &mut Output<'_>| out.encode(gather.head.version, throttle_ms, R::response(&gather));
-        JobResult::Encoded(request, Box::new(Output::collect(encode)))
-    });
-    cx.wait(Wait::Body(cx.head))
+    read_only::encode_in_job(cx, move |out| {
+        out.encode(gather.head.version, throttle_ms, R::response(&gather))
+    })
 }
 
 #[cold]

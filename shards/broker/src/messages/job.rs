@@ -74,10 +74,10 @@ pub enum JobResult {
     ReadOnly(RequestRef, ApiKey, Box<ReadOnlyResult>),
     /// A request for many partitions was decoded and authorized.
     Planned(RequestRef, Box<Planned>),
-    /// Its response was encoded.
+    /// A large response was encoded.
     Encoded(RequestRef, Box<ReadOnlyResult>),
     NewSession(RequestRef, Box<NewSession>),
-    /// Whether the controller can decode a large request.
+    /// Whether a large request may be forwarded unchanged.
     ForwardChecked(RequestRef, bool),
     /// A large OffsetCommit was decoded and authorized; `None` if it is malformed.
     CommitChecked(RequestRef, Option<Box<(CheckedCommit, Decisions)>>),

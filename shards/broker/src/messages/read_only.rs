@@ -11,6 +11,8 @@ pub enum ReadOnlyError {
     /// The request takes too long for a turn, and starts again in a job.
     TooLargeForTurn,
     Malformed,
+    /// The controller's response to a forwarded request cannot be decoded.
+    Controller,
     Encode(EncodeError),
 }
 

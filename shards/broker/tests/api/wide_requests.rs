@@ -1,7 +1,12 @@
 //! A request for thousands of partitions is decoded and encoded in jobs, and reaches their owners in steps.
 
 use protocol::client::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
+use protocol::client::delete_topics::DeleteTopicsRequest;
 use protocol::client::describe_producers::{DescribeProducersRequest, TopicRequest};
+use protocol::client::incremental_alter_configs::{
+    AlterConfigsResource, AlterConfigsResourceResponse, IncrementalAlterConfigsRequest,
+    IncrementalAlterConfigsResponse,
+};
 use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use protocol::client::offset_for_leader_epoch::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
@@ -12,7 +17,7 @@ use protocol::client::write_txn_markers::{
 use protocol::{ApiKey, ErrorCode};
 use sim::assemble::Shape;
 use sim::rig::Rig;
-use sim::rig::clients::{PLAIN, encode};
+use sim::rig::clients::{PLAIN, decode, encode};
 
 use crate::wakeups::take_effects_count;
 
@@ -123,4 +128,56 @@ fn truncated_wide_request_closes_only_its_connection() {
         assert!(rig.is_closed(broken), "{key:?}");
         assert!(rig.body(intact).is_some(), "{key:?}");
     }
+}
+
+#[test]
+fn large_config_change_is_checked_and_merged_in_jobs_and_keeps_its_order() {
+    let resource = |number: i32| AlterConfigsResource {
+        resource_type: 2,
+        resource_name: format!("t{number}").into(),
+        configs: Vec::new(),
+    };
+    // With a repeated resource, the broker has a verdict of its own.
+    for last in [PARTITIONS_COUNT * 5, 0] {
+        let mut rig = Rig::shards(&[]);
+        let numbers = Vec::from_iter((0..PARTITIONS_COUNT * 5).chain([last]));
+        let resources = numbers.iter().copied().map(resource).collect();
+        rig.hold().jobs = true;
+        let sent = rig.send(1, &IncrementalAlterConfigsRequest { resources, validate_only: false });
+        assert!(rig.take_controller_requests().is_empty());
+        rig.run_jobs();
+        let (pending, request) = rig.take_controller_requests().pop().unwrap();
+        let forwarded: IncrementalAlterConfigsRequest<'_> = decode(&request.body, 1);
+        let responses = forwarded.resources.into_iter().rev().map(|it| AlterConfigsResourceResponse {
+            resource_type: it.resource_type,
+            resource_name: it.resource_name,
+            ..Default::default()
+        });
+        rig.respond_as_controller(
+            pending,
+            1,
+            &IncrementalAlterConfigsResponse { responses: responses.collect(), ..Default::default() },
+        );
+        let responses = rig.take_response(sent).unwrap().responses;
+        let code =
+            |number| if number == 0 && last == 0 { ErrorCode::InvalidRequest } else { ErrorCode::None };
+        let expected = numbers.iter().map(|number| (format!("t{number}"), code(*number).code()));
+        assert!(responses.iter().map(|it| (it.resource_name.to_string(), it.error_code)).eq(expected));
+    }
+}
+
+#[test]
+fn large_request_for_the_controller_is_forwarded_only_if_a_job_can_decode_it() {
+    let mut rig = Rig::shards(&[]);
+    let topic_names = (0..2_000).map(|number| format!("t{number}").into()).collect();
+    let body = encode(4, &DeleteTopicsRequest { topic_names, ..Default::default() });
+    rig.hold().jobs = true;
+    let [broken, intact] = [&body[..body.len() - 9], &body].map(|body| {
+        let conn = rig.connect(0, PLAIN);
+        rig.send_body(conn, ApiKey::DeleteTopics, 4, body)
+    });
+    assert!(rig.take_controller_requests().is_empty());
+    rig.run_jobs();
+    assert!(rig.is_closed(broken) && !rig.is_closed(intact));
+    assert_eq!(rig.take_controller_requests().len(), 1);
 }
