@@ -9,19 +9,25 @@
 //! (KIP-890); 6 share groups (KIP-932).
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use bytes::BytesMut;
 use coordinator::share_state::SharePartitionKey;
 use metadata::cluster::Endpoint;
+use metadata::image::Image;
 use protocol::client::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 use protocol::{BrokerId, ErrorCode, Mono};
 
 use super::waiting::Wait;
-use super::{Cx, Outcome};
+use super::{Cx, Outcome, read_only};
+use crate::connections::authorization::Authority;
 use crate::coordinators;
+use crate::messages::client::Client;
+use crate::messages::read_only::ReadOnlyError;
 use crate::messages::request_head::RequestHead;
+use crate::node::{Listener, TopicEntry};
 
 /// The kinds of coordinators.
 mod kind {
@@ -36,6 +42,19 @@ type Location = (BrokerId, Endpoint);
 /// How often a waiting request looks for its topic.
 const CHECK_INTERVAL_MS: i64 = 5;
 
+/// About the size of a key in a request. A body is served in a job if it may have too many.
+const KEY_SIZE: usize = 16;
+
+/// What a request reads: from the node, or in a job from a snapshot.
+struct Lookup<'a, A> {
+    node: &'a A,
+    image: &'a Image,
+    client: &'a Client,
+    listener: &'a Listener,
+    version: i16,
+    topic_named: &'a dyn Fn(&str) -> Option<&'a TopicEntry>,
+}
+
 /// A request that waits for the coordinators' topic to be created.
 pub struct Pending {
     pub head: RequestHead,
@@ -46,8 +65,15 @@ pub struct Pending {
 }
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
+    if cx.head.version >= 4
+        && body.len() > cx.node.identity.slices.inline_entries_count * KEY_SIZE
+        && let Some(topic) = topic_of(body[0].cast_signed()).and_then(|name| cx.node.topic_named(name))
+    {
+        let topic = Arc::clone(topic);
+        return respond_from_job(cx, topic, body);
+    }
     let mut missing = None;
-    let Some(response) = response(cx, &body, &mut missing) else { return Outcome::MALFORMED };
+    let Some(response) = inline_response(cx, &body, &mut missing) else { return Outcome::MALFORMED };
     let Some(topic) = missing else { return cx.respond(response) };
     cx.auto_create.request(cx.node, None, &[topic], cx.effects);
     if !cx.auto_create.may_await(cx.now.mono, topic) {
@@ -63,16 +89,66 @@ pub fn resume(cx: &mut Cx<'_>, mut pending: Box<Pending>) -> Outcome {
         pending.check_at = cx.now.mono.after_ms(CHECK_INTERVAL_MS);
         return cx.wait(Wait::CoordinatorTopic(pending));
     }
-    response(cx, &pending.body, &mut None).map_or(Outcome::MALFORMED, |response| cx.respond(response))
+    inline_response(cx, &pending.body, &mut None).map_or(Outcome::MALFORMED, |response| cx.respond(response))
 }
 
-/// The response to a well-formed request. `missing` gets the topic if an authorized key lacks it.
-fn response<'a>(
+/// `topic` is that of the request's kind of coordinator.
+fn respond_from_job(cx: &mut Cx<'_>, topic: Arc<TopicEntry>, body: BytesMut) -> Outcome {
+    let version = cx.head.version;
+    let node = cx.node.snapshot();
+    let client = cx.client.detached();
+    let listener = Arc::clone(cx.node.listener(client.listener));
+    read_only::encode_in_job(cx, move |out| {
+        let topic_named = &|_: &str| Some(&*topic);
+        let lookup = Lookup {
+            node: &node,
+            image: &node.image,
+            client: &client,
+            listener: &listener,
+            version,
+            topic_named,
+        };
+        let response = response(&lookup, &body, &mut None).ok_or(ReadOnlyError::Malformed)?;
+        out.side_effects.decisions = node.audit.take();
+        out.encode(version, client.throttle_ms(), response)
+    })
+}
+
+fn inline_response<'a>(
     cx: &Cx<'_>,
     body: &'a [u8],
     missing: &mut Option<&'static str>,
 ) -> Option<FindCoordinatorResponse<'a>> {
-    let version = cx.head.version;
+    let node = &*cx.node;
+    let listener = node.listener(cx.client.listener);
+    let topic_named = &|name: &str| node.topic_named(name).map(|topic| &**topic);
+    let lookup = Lookup {
+        node,
+        image: &node.image,
+        client: cx.client,
+        listener,
+        version: cx.head.version,
+        topic_named,
+    };
+    response(&lookup, body, missing)
+}
+
+fn topic_of(kind: i8) -> Option<&'static str> {
+    match kind {
+        kind::GROUP => Some(coordinators::TOPIC),
+        kind::TRANSACTION => Some(coordinators::TRANSACTION_TOPIC),
+        kind::SHARE => Some(coordinators::SHARE_STATE_TOPIC),
+        _ => None,
+    }
+}
+
+/// The response to a well-formed request. `missing` gets the topic if an authorized key lacks it.
+fn response<'a>(
+    cx: &Lookup<'_, impl Authority>,
+    body: &'a [u8],
+    missing: &mut Option<&'static str>,
+) -> Option<FindCoordinatorResponse<'a>> {
+    let version = cx.version;
     let request = FindCoordinatorRequest::decode(&mut Reader::new(body), version).ok()?;
     let kind = request.key_type;
     if version < 4 {
@@ -121,12 +197,12 @@ fn response<'a>(
 }
 
 fn find(
-    cx: &Cx<'_>,
+    cx: &Lookup<'_, impl Authority>,
     kind: i8,
     key: &str,
     missing: &mut Option<&'static str>,
 ) -> Result<Location, (ErrorCode, &'static str)> {
-    let version = cx.head.version;
+    let version = cx.version;
     let describes = |resource| cx.client.allows(cx.node, AclOperation::Describe, resource, key);
     let rejection = match kind {
         kind::GROUP if !describes(ResourceType::Group) => {
@@ -160,16 +236,16 @@ const NOT_AVAILABLE: (ErrorCode, &str) =
 
 /// Returns the leader of the key's partition in `topic`.
 fn locate(
-    cx: &Cx<'_>,
+    cx: &Lookup<'_, impl Authority>,
     topic: &'static str,
     name: &str,
     missing: &mut Option<&'static str>,
 ) -> Option<Location> {
-    let Some(key) = coordinators::coordinator_partition(cx.node, topic, name) else {
+    let Some(known) = (cx.topic_named)(topic) else {
         *missing = Some(topic);
         return None;
     };
-    let leader = cx.node.image.partition(key.topic, key.partition)?.leader;
-    let listener = &cx.node.listener(cx.client.listener).name;
-    cx.node.image.endpoint(leader, listener).map(|endpoint| (leader, endpoint.clone()))
+    let partition = coordinators::partition_of(name, known.initial_partitions);
+    let leader = cx.image.partition(known.id, partition)?.leader;
+    cx.image.endpoint(leader, &cx.listener.name).map(|endpoint| (leader, endpoint.clone()))
 }

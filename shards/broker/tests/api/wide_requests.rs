@@ -3,6 +3,7 @@
 use protocol::client::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use protocol::client::delete_topics::DeleteTopicsRequest;
 use protocol::client::describe_producers::{DescribeProducersRequest, TopicRequest};
+use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::client::incremental_alter_configs::{
     AlterConfigsResource, AlterConfigsResourceResponse, IncrementalAlterConfigsRequest,
     IncrementalAlterConfigsResponse,
@@ -180,4 +181,17 @@ fn large_request_for_the_controller_is_forwarded_only_if_a_job_can_decode_it() {
     rig.run_jobs();
     assert!(rig.is_closed(broken) && !rig.is_closed(intact));
     assert_eq!(rig.take_controller_requests().len(), 1);
+}
+
+#[test]
+fn coordinators_of_many_groups_are_found_in_a_job() {
+    let mut rig = Rig::shards(&[]);
+    rig.topic("__consumer_offsets", 1, 2);
+    let coordinator_keys = (0..2_000).map(|number| format!("group-{number}").into()).collect();
+    rig.hold().jobs = true;
+    let sent = rig.send(4, &FindCoordinatorRequest { coordinator_keys, ..Default::default() });
+    assert!(rig.take_response(sent).is_none());
+    rig.run_jobs();
+    let coordinators = rig.take_response(sent).unwrap().coordinators;
+    assert_eq!(Vec::from_iter(coordinators.iter().map(|it| (it.error_code, it.node_id))), [(0, 1); 2_000]);
 }

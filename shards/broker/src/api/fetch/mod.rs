@@ -369,7 +369,7 @@ fn fetched_by(cx: &Cx<'_>, request: &FetchRequestView<'_>) -> FetchedBy {
 /// Sends a request to the owning shard of every partition that has no result yet.
 fn dispatch_all(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     fetch.missing = fetch.entries.iter().filter(|entry| entry.result.is_none()).count() as u32;
-    if fetch.missing as usize > cx.node.identity.slices.inline_entries_count && wide::may_split(cx, fetch) {
+    if fetch.missing as usize > cx.node.identity.slices.inline_entries_count && !fetch.pipelining.is_on() {
         return wide::begin(cx, fetch);
     }
     for index in 0..fetch.entries.len() {

@@ -1,7 +1,8 @@
 //! A fetch of thousands of partitions asks their owners in steps (`budget.rs`).
 //!
 //! An entry that waits for its step is like one whose owner is another shard: it is missing, and the fetch
-//! does not complete without it.
+//! does not complete without it. A pipelined fetch is never split, since the offsets of later ones would
+//! overtake its own.
 //!
 //! Once a consumer's results are final, further steps record them in its session and cancel its watches. Only
 //! the encoding is left to the last one.
@@ -11,14 +12,6 @@ use super::{drop_watches, fetch_partition, proceed, response};
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
 use crate::messages::timer::Timer;
-
-/// A follower's incremental fetch is not split, since `acks=all` waits for its offsets, unless it would bring
-/// many stale replicas up to date. A pipelined one never is: later offsets would overtake its own.
-#[cold]
-pub(super) fn may_split(cx: &Cx<'_>, fetch: &FetchWait) -> bool {
-    let is_new = !fetch.session.is_incremental || !cx.partitions.table.stale.is_empty();
-    !fetch.is_from_follower() || (is_new && !fetch.pipelining.is_on())
-}
 
 #[cold]
 pub(super) fn begin(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
