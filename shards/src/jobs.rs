@@ -10,13 +10,14 @@
 //!
 //! Invariants:
 //! - every job produces exactly one `JobDone`, which is empty if the job was cancelled before it started;
-//! - a queue with one thread runs its jobs in submission order;
+//! - a queue with one thread runs its jobs in the order of [`FileOrder`];
 //! - a panic in a job aborts the process, since the job's data is in an unknown state.
 
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use broker::messages::file_order::FileOrder;
 use broker::messages::job::{Job, JobQueue};
 use broker::node::activity::{DirActivity, InFlight, Operation};
 use protocol::compress::Scratch;
@@ -42,6 +43,7 @@ const LONG_CPUS_MAX: usize = 32;
 const SASL_THREADS_COUNT: usize = 2;
 
 struct QueuedJob {
+    queue: JobQueue,
     job: Job,
     inbox: Arc<Inbox>,
     /// The core's epoch at submission. Cancelling bumps the epoch.
@@ -60,10 +62,19 @@ fn start_pool(name: &str, count: usize, nice: i32, cpus: &[usize], disk: &Arc<dy
         let disk = Arc::clone(disk);
         pool.spawn(name.to_owned(), move |tasks| {
             sys::thread::set_affinity(&cpus);
-            work(tasks, nice, &*disk);
+            if count == 1 { work(ordered(tasks), nice, &*disk) } else { work(tasks, nice, &*disk) }
         })?;
     }
     Ok(pool)
+}
+
+/// The jobs of a queue with one thread. The thread sorts them itself, so that no shard takes a lock.
+fn ordered(tasks: Tasks<QueuedJob>) -> impl Iterator<Item = QueuedJob> {
+    let mut order = FileOrder::default();
+    std::iter::from_fn(move || {
+        tasks.wait_and_drain().for_each(|queued| order.push(queued.queue, queued));
+        order.pop()
+    })
 }
 
 /// The pools that all cores share.
@@ -164,19 +175,22 @@ impl Jobs {
         self.running += 1;
         let epoch = self.epoch.load(Ordering::Relaxed);
         let dir = dir.and_then(|dir| self.node.dirs.get(usize::from(dir)));
-        let in_flight =
-            dir.filter(|_| queue == JobQueue::File).map(|(_, activity)| activity.begin(Operation::Job));
+        let is_file =
+            matches!(queue, JobQueue::File | JobQueue::BackgroundFile(_) | JobQueue::AwaitedFile(_));
+        let in_flight = dir.filter(|_| is_file).map(|(_, activity)| activity.begin(Operation::Job));
         let inbox = Arc::clone(&self.inbox);
         let current = Arc::clone(&self.epoch);
-        let queued = QueuedJob { job, inbox, epoch, current, in_flight };
+        let queued = QueuedJob { queue, job, inbox, epoch, current, in_flight };
         let device = dir.and_then(|(device, _)| *device);
         let pools = device.map_or(&self.node.common, |device| &self.node.of_devices[device]);
         match queue {
             JobQueue::Compute if device.is_none() => self.compute.put(queued),
-            JobQueue::File => match device.map(|it| &self.node.files_of_devices[it]).zip(self.shard) {
-                Some((queues, shard)) => queues[shard % queues.len()].put(queued),
-                None => self.files.put(queued),
-            },
+            JobQueue::File | JobQueue::BackgroundFile(_) | JobQueue::AwaitedFile(_) => {
+                match device.map(|it| &self.node.files_of_devices[it]).zip(self.shard) {
+                    Some((queues, shard)) => queues[shard % queues.len()].put(queued),
+                    None => self.files.put(queued),
+                }
+            }
             JobQueue::Compute | JobQueue::Failover => pools.failover.put(queued),
             JobQueue::Large => self.node.large.put(queued),
             JobQueue::Long => pools.long.put(queued),
@@ -229,7 +243,7 @@ impl Drop for AbortOnPanic {
     }
 }
 
-fn work(tasks: Tasks<QueuedJob>, nice: i32, disk: &dyn Disk) {
+fn work(tasks: impl Iterator<Item = QueuedJob>, nice: i32, disk: &dyn Disk) {
     let _guard = AbortOnPanic;
     if matches!(nice, LONG_NICE | LARGE_NICE) {
         // Niceness alone lets a job finish its time slice while a woken thread waits.
@@ -244,7 +258,7 @@ fn work(tasks: Tasks<QueuedJob>, nice: i32, disk: &dyn Disk) {
         sys::thread::run_as_soon_as_awake();
     }
     let mut scratch = Scratch::new();
-    for QueuedJob { job, inbox, epoch, current, in_flight } in tasks {
+    for QueuedJob { job, inbox, epoch, current, in_flight, .. } in tasks {
         let before = sys::thread::cpu_time();
         let result = (current.load(Ordering::Relaxed) == epoch).then(|| job(disk, &mut scratch));
         drop(in_flight);
@@ -290,6 +304,30 @@ mod tests {
             jobs.run(queue, dir, Box::new(job));
             assert_eq!(has_run.recv_timeout(Duration::from_mins(1)), Ok(()), "{queue:?} {dir:?}");
         }
+    }
+
+    #[test]
+    fn awaited_file_job_passes_the_queued_background_jobs() {
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk::default());
+        let node = NodePools::start(&disk, ThreadCpus::default(), 1, &[], &[], 1).unwrap();
+        let mut jobs = Jobs::start(0, true, &disk, Inbox::new(Arc::new(Bell::new().unwrap())), node).unwrap();
+        let gate = Arc::new(RwLock::new(()));
+        let closed = gate.write().unwrap();
+        let (ran, order) = mpsc::channel();
+        let background = JobQueue::BackgroundFile(None);
+        let queues = [JobQueue::File, background, background, JobQueue::AwaitedFile(None), background];
+        for (number, queue) in queues.into_iter().enumerate() {
+            let gate = Arc::clone(&gate);
+            let ran = ran.clone();
+            let job = move |_: &dyn Disk, _: &mut Scratch| {
+                drop(gate.read());
+                let _ = ran.send(number);
+                JobResult::Untracked
+            };
+            jobs.run(queue, None, Box::new(job));
+        }
+        drop(closed);
+        assert_eq!(queues.map(|_| order.recv_timeout(Duration::from_mins(1)).unwrap()), [0, 3, 1, 2, 4]);
     }
 
     #[test]

@@ -4,7 +4,7 @@
 //! the other shards. A standard library channel wakes its receiver with a lock held.
 //!
 //! Invariants:
-//! - the semaphore counts the queued tasks, and one more once [`Workers`] is dropped;
+//! - the semaphore counts the tasks that have not begun, and one more once [`Workers`] is dropped;
 //! - the threads end after that drop, once they have taken every task.
 
 use std::io;
@@ -73,6 +73,15 @@ impl<T> Drop for Workers<T> {
         for thread in self.threads.drain(..) {
             let _ = thread.join();
         }
+    }
+}
+
+impl<T> Tasks<T> {
+    /// For the only thread of a queue, which chooses its own order. Each call waits until one more task has
+    /// been added, or [`Workers`] is dropped, and returns all tasks that the thread has not seen.
+    pub fn wait_and_drain(&self) -> impl Iterator<Item = T> {
+        self.0.count.wait();
+        std::iter::from_fn(|| self.0.tasks.pop())
     }
 }
 

@@ -251,7 +251,7 @@ fn offline<'a>(dir: &Dir) -> DescribeLogDirsResult<'a> {
 fn finish(cx: &mut Cx<'_>, mut logs: Vec<LogSize>) -> Outcome {
     let dirs = dirs(cx);
     let throttle_time_ms = cx.client.throttle_ms();
-    cx.respond_from_job(JobQueue::File, move |disk, out, version| {
+    cx.respond_from_job(JobQueue::AwaitedFile(None), move |disk, out, version| {
         let results = results(disk, &dirs, &mut logs);
         DescribeLogDirsResponse { throttle_time_ms, results, ..Default::default() }.encode(out, version)
     })

@@ -44,8 +44,14 @@ pub enum JobQueue {
     /// The work of large requests, and freeing large state. One unordered pool per node, which yields the CPU
     /// to the shards.
     Large,
-    /// File operations, in submission order. A core always uses the same thread for a device.
+    /// File operations, in submission order with all others on their thread. A core always uses the same
+    /// thread for a device. On a shard this is for rare jobs, since awaited jobs cannot pass them.
     File,
+    /// File operations that no client waits for, on the same thread. They keep their order with the other
+    /// jobs of the log that they name (`file_order.rs`).
+    BackgroundFile(Option<PartitionKey>),
+    /// File operations that a client may wait for. They pass the background jobs of other logs.
+    AwaitedFile(Option<PartitionKey>),
     /// What a failover waits for: truncation, and loading a coordinator. One unordered pool per device.
     Failover,
     /// Compaction, deletion, copying, sizes of log dirs. One unordered pool per device. Work of more than a

@@ -15,6 +15,7 @@ pub mod coordinator;
 pub mod effect;
 pub mod event;
 pub mod fetch_session;
+pub mod file_order;
 pub mod idle;
 pub mod ids;
 pub mod io;

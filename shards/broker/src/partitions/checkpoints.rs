@@ -237,7 +237,9 @@ impl Dirs {
         let table = std::mem::take(&mut files.table);
         let path = self.identity.dirs[usize::from(dir)].path.clone();
         let unsynced = std::mem::take(&mut files.unsynced);
-        effects.dir_job(JobQueue::File, Some(dir), move |disk| {
+        // A request that arrives later waits for this write too, before its own can begin.
+        let queue = if marker.is_some() { JobQueue::File } else { JobQueue::AwaitedFile(None) };
+        effects.dir_job(queue, Some(dir), move |disk| {
             let write = || -> io::Result<()> {
                 if let Some(epoch) = marker {
                     return dir::write_clean_shutdown(disk, &path, epoch.0);

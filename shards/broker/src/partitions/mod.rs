@@ -244,6 +244,7 @@ impl Partitions {
             Notice::TruncationRequested(key) => {
                 tasks.on_truncation_requested(cx, table, key);
                 file_work::start_pending(cx, table, key);
+                file_work::expedite(cx, table, key);
                 self.step(cx, key);
             }
             Notice::Compacted(key) => {

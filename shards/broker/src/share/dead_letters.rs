@@ -213,7 +213,7 @@ impl SharePartition {
         };
         let remote = source.as_ref().and_then(FetchResult::remote_records).cloned();
         let source = source.and_then(|result| result.plan);
-        let queue = if source.is_some() { JobQueue::File } else { JobQueue::Compute };
+        let queue = if source.is_some() { JobQueue::BackgroundFile(None) } else { JobQueue::Compute };
         let dir = turn.partitions.table.dir_of_log(key).filter(|_| source.is_some());
         turn.effects.dir_job(queue, dir, move |disk| {
             let valid = source.as_ref().and_then(|range| valid_batches(disk, range, from).ok());

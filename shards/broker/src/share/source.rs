@@ -283,7 +283,8 @@ impl Source {
     fn start_scan(&mut self, turn: &mut Turn<'_>, origin: Origin, mut range: ReadRange, from: Offset) {
         self.reading = Some(from);
         range.len = range.len.min(self.scan_bytes.max(range.first_len));
-        let queue = if is_open_and_resident(&range) { JobQueue::Compute } else { JobQueue::File };
+        let queue =
+            if is_open_and_resident(&range) { JobQueue::Compute } else { JobQueue::AwaitedFile(None) };
         // Even a resident range may have been evicted, and must not keep a thread of other devices waiting.
         let dir = turn.partitions.table.dir_of_log(origin.key);
         turn.effects.dir_job(queue, dir, move |disk| {

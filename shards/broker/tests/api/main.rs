@@ -18,6 +18,7 @@ mod disk_faults;
 mod exactly_once;
 mod fetch_session_limits;
 mod fetch_sessions;
+mod file_order;
 mod groups;
 mod idle_cost;
 mod idle_fetches;

@@ -4,12 +4,12 @@
 //! throttles writers. Later appends then follow it. A shard may also write an append in slices, with other
 //! events between them. A test can hold and release any operation.
 
-use std::collections::VecDeque;
 use std::ffi::OsString;
 use std::path::Path;
 use std::sync::Arc;
 
 use broker::messages::event::Event;
+use broker::messages::file_order::FileOrder;
 use broker::messages::ids::Token;
 use broker::messages::io::{IoFailure, IoResult, io_failure, sync_result};
 use broker::messages::job::{Job, JobQueue};
@@ -50,7 +50,7 @@ pub type Lane = (JobQueue, Option<u16>);
 /// The queue of one job thread.
 #[derive(Default)]
 struct JobLane {
-    waiting: VecDeque<Job>,
+    waiting: FileOrder<Job>,
     running: Option<Running>,
     is_due: bool,
 }
@@ -67,11 +67,13 @@ pub struct Files {
 fn lane_index(lane: Lane) -> usize {
     match lane {
         (JobQueue::Compute, None) => 0,
-        (JobQueue::File, None) => 1,
+        (JobQueue::File | JobQueue::BackgroundFile(_) | JobQueue::AwaitedFile(_), None) => 1,
         (JobQueue::Failover | JobQueue::Long, None) => 2,
         (JobQueue::Large | JobQueue::Sasl(_), _) => 3,
         (JobQueue::Probe(dir), _) => dir.map_or(4, |dir| 5 + usize::from(dir)),
-        (JobQueue::File, Some(dir)) => 5 + DIRS_MAX + usize::from(dir),
+        (JobQueue::File | JobQueue::BackgroundFile(_) | JobQueue::AwaitedFile(_), Some(dir)) => {
+            5 + DIRS_MAX + usize::from(dir)
+        }
         (_, Some(dir)) => 5 + 2 * DIRS_MAX + usize::from(dir),
     }
 }
@@ -285,7 +287,7 @@ impl RunningNode {
         }
         // Each log dir is a device. A node with only one has no separate queues.
         let lane = (lane.0, lane.1.filter(|_| self.identity.dirs.len() > 1));
-        self.cores[usize::from(core)].files.lanes[lane_index(lane)].waiting.push_back(job);
+        self.cores[usize::from(core)].files.lanes[lane_index(lane)].waiting.push(lane.0, job);
         self.job_soon(queue, core, lane);
     }
 
@@ -327,7 +329,7 @@ impl RunningNode {
                 (None, Progress::Paused) => unreachable!("a paused job is there"),
             },
             None => {
-                let Some(job) = entry.waiting.pop_front() else { return };
+                let Some(job) = entry.waiting.pop() else { return };
                 if self.pause_one_in > 0 && self.dice.one_in(self.pause_one_in) {
                     entry.running = Some(Running::new(job, self.disk.clone(), self.dice.seed()));
                     None

@@ -40,6 +40,7 @@ use crate::dice::Dice;
 use crate::disk::{Crash, SimDisk};
 use crate::faults::Kind;
 use crate::net::Net;
+use crate::node::delays::DiskDelay;
 use crate::node::files::Hold;
 use crate::node::{Cast, RunningNode, Seen};
 use crate::queue::{MS, Queue, SimEvent};
@@ -282,6 +283,14 @@ impl Rig {
         let Stage { node, queue, .. } = &mut self.stage;
         node.as_mut().expect("it runs").release_one(queue);
         self.settle();
+    }
+
+    /// From now on each sync and each job on a log dir takes this long.
+    pub fn slow_down_syncs(&mut self, ms: u64) {
+        let node = self.running_mut();
+        let dirs = node.identity.dirs.iter().map(|dir| dir.path.clone()).collect();
+        let delay = DiskDelay { dirs, is_of_syncs_only: true, latency: ms * MS, until: u64::MAX };
+        node.delays.disk = Some(delay);
     }
 
     /// Runs one of the jobs that are held back.

@@ -145,7 +145,7 @@ pub fn on_appended(
         }
     }
     if let Some(back) = back {
-        file_work::roll_back(cx, table, key, Box::new(back), JobQueue::File);
+        file_work::roll_back(cx, table, key, Box::new(back), JobQueue::AwaitedFile(Some(key)));
     }
     file_work::after_write(cx, table, key);
 }

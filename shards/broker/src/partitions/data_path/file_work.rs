@@ -63,7 +63,11 @@ pub fn sync(cx: &mut Cx<'_>, table: &mut Table, key: PartitionKey, plan: SyncPla
         cx.effects.push(Effect::Sync { token, file: std::sync::Arc::clone(file) });
         return;
     }
-    cx.effects.dir_job(JobQueue::File, table.dir_of_log(key), move |disk| {
+    // A log has one sync in flight, so a Produce that arrives later waits for this one too.
+    let is_awaited = table.get(key).is_some_and(|it| it.log.config().flush_messages < i64::MAX);
+    let queue =
+        if is_awaited { JobQueue::AwaitedFile(Some(key)) } else { JobQueue::BackgroundFile(Some(key)) };
+    cx.effects.dir_job(queue, table.dir_of_log(key), move |disk| {
         let result = match perform::sync(disk, &plan) {
             Err(error) if error.kind() == ErrorKind::NotFound => Err(IoFailure::NotFound),
             synced => sync_result(synced),
@@ -121,9 +125,16 @@ pub fn start_pending(cx: &mut Cx<'_>, table: &mut Table, key: PartitionKey) {
 pub fn start(cx: &mut Cx<'_>, table: &mut Table, key: PartitionKey, work: Work) {
     let todo = work.clone();
     let token = table.begin(cx.node, key, Operation::Work(Box::new(work)));
-    cx.effects.dir_job(JobQueue::File, table.dir_of_log(key), move |disk| {
+    cx.effects.dir_job(JobQueue::BackgroundFile(Some(key)), table.dir_of_log(key), move |disk| {
         JobResult::FileWork(token, io_result(perform::work(disk, &todo)))
     });
+}
+
+/// Lets the log's queued jobs pass those of other logs, since a client now waits for them to end.
+pub fn expedite(cx: &mut Cx<'_>, table: &Table, key: PartitionKey) {
+    if table.entries.get(&key).is_some_and(|entry| entry.in_flight > 0) {
+        cx.effects.dir_job(JobQueue::AwaitedFile(Some(key)), table.dir_of_log(key), |_| JobResult::Untracked);
+    }
 }
 
 pub fn on_completed(cx: &mut Cx<'_>, table: &mut Table, key: PartitionKey, work: Work, result: IoResult<()>) {

@@ -60,7 +60,7 @@ impl Searches {
                 let token =
                     table.begin(cx.node, key, Operation::CorruptionScan(requester, stopped, scan.segment));
                 let dir = table.get(key).map(|it| it.log.dir().to_owned());
-                cx.effects.dir_job(JobQueue::File, table.dir_of_log(key), move |disk| {
+                cx.effects.dir_job(JobQueue::AwaitedFile(Some(key)), table.dir_of_log(key), move |disk| {
                     let found = perform::scan_corruption(disk, &scan);
                     let marked = match (&found, &dir) {
                         (Ok(Some(hole)), Some(dir)) => hole_marks::add(disk, dir, hole),

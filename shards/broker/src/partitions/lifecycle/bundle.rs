@@ -48,7 +48,7 @@ impl<T: Send + 'static, R: 'static> Bundles<T, R> {
             queue.in_flight += 1;
             let (tokens, inputs): (Vec<Token>, Vec<T>) = bundle.into_iter().unzip();
             let job = move |disk: &dyn Disk| done(tokens.into_iter().zip(work(disk, inputs)).collect());
-            effects.dir_job(JobQueue::File, dir, job);
+            effects.dir_job(JobQueue::AwaitedFile(None), dir, job);
         }
     }
 }

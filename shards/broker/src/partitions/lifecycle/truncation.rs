@@ -74,9 +74,9 @@ impl Lifecycle {
                 partition.following = Following::default();
                 partition.fire_all(&mut table.fired);
                 partition.is_rolling_back = true;
-                // Produce requests wait for this job, so it queues after other logs' syncs only if it syncs
-                // too.
-                let queue = if back.must_sync { JobQueue::File } else { JobQueue::Compute };
+                // Produce requests wait for this job, so it shares a thread with other logs' syncs only if it
+                // syncs too.
+                let queue = if back.must_sync { JobQueue::AwaitedFile(Some(key)) } else { JobQueue::Compute };
                 file_work::roll_back(cx, table, key, Box::new(back), queue);
                 file_work::after_write(cx, table, key);
                 self.step(cx, table, tasks, key);

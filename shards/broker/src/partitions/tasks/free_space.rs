@@ -20,7 +20,7 @@ pub(super) fn measure(cx: &mut Cx<'_>, table: &Table) {
             continue;
         }
         let path = table.identity.dirs[usize::from(dir)].path.clone();
-        cx.effects.dir_job(JobQueue::File, Some(dir), move |disk| {
+        cx.effects.dir_job(JobQueue::BackgroundFile(None), Some(dir), move |disk| {
             disk.refill_reserve(&path);
             JobResult::FreeSpace(dir, io_result(disk.space(&path)))
         });

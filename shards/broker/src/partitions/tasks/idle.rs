@@ -68,7 +68,7 @@ impl Idle {
         }
         if !table.worklists.unused_files.is_empty() {
             let closed = std::mem::take(&mut table.worklists.unused_files);
-            cx.effects.job(JobQueue::File, move |_| {
+            cx.effects.job(JobQueue::BackgroundFile(None), move |_| {
                 drop(closed);
                 JobResult::Untracked
             });

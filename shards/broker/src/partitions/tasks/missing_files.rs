@@ -35,7 +35,7 @@ pub(super) fn check_open_files(table: &mut Table, keys: &[PartitionKey], effects
         }
     }
     for (dir, open) in (0..).zip(by_dir).filter(|(_, open)| !open.is_empty()) {
-        effects.dir_job(JobQueue::File, Some(dir), move |disk| {
+        effects.dir_job(JobQueue::BackgroundFile(None), Some(dir), move |disk| {
             let suspects = open.iter().filter(|(_, segment)| missing::is_suspect(disk, segment));
             JobResult::FilesSuspect(suspects.map(|(key, segment)| (*key, segment.id)).collect())
         });

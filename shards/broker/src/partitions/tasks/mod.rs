@@ -100,7 +100,7 @@ impl Tasks {
                 }
                 Retry::Rollback(back) => {
                     if table.get(key).is_some() {
-                        file_work::roll_back(cx, table, key, back, JobQueue::File);
+                        file_work::roll_back(cx, table, key, back, JobQueue::AwaitedFile(Some(key)));
                     }
                 }
                 Retry::FileCheck => {

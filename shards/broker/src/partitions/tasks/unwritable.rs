@@ -323,7 +323,7 @@ impl Unwritable {
         };
         let path = table.identity.dirs[usize::from(dir)].path.clone();
         let core = table.core.0;
-        cx.effects.dir_job(JobQueue::File, Some(dir), move |disk| {
+        cx.effects.dir_job(JobQueue::BackgroundFile(None), Some(dir), move |disk| {
             JobResult::Probed(dir, io_result(dir::probe(disk, &path, core, size_bytes)))
         });
     }

@@ -166,7 +166,7 @@ impl Cleaner {
 pub fn replace(cx: &mut Cx<'_>, table: &mut Table, key: PartitionKey, replacing: Box<Replacing>) {
     let work = replacing.work.clone();
     let token = table.begin(cx.node, key, Operation::Replace(replacing));
-    cx.effects.dir_job(JobQueue::File, table.dir_of_log(key), move |disk| {
+    cx.effects.dir_job(JobQueue::BackgroundFile(Some(key)), table.dir_of_log(key), move |disk| {
         JobResult::FileWork(token, io_result(replace::replace(disk, &work)))
     });
 }
@@ -183,7 +183,7 @@ fn run_cleaning(cx: &mut Cx<'_>, table: &mut Table, key: PartitionKey, mut clean
 /// deleted when the log is next opened.
 fn discard_cleaning(cx: &mut Cx<'_>, table: &mut Table, key: PartitionKey, cleaning: Box<Cleaning>) {
     let token = table.begin(cx.node, key, Operation::Clean);
-    cx.effects.dir_job(JobQueue::File, table.dir_of_log(key), move |disk| {
+    cx.effects.dir_job(JobQueue::BackgroundFile(Some(key)), table.dir_of_log(key), move |disk| {
         let _ = cleaning.discard(disk);
         JobResult::FileWork(token, Ok(()))
     });

@@ -23,6 +23,7 @@ use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::partitions::cx::Cx;
 use crate::partitions::data_path::failures;
+use crate::partitions::data_path::file_work;
 use crate::partitions::partition::{Role, delete_records_error};
 use crate::partitions::table::Table;
 use crate::partitions::table::notice::{Notice, Removal};
@@ -76,7 +77,7 @@ impl Moves {
         if is_named {
             // The future replica is incomplete, but Kafka would promote it because the metadata assigns its
             // log dir.
-            cx.effects.dir_job(JobQueue::File, Some(to), move |disk| {
+            cx.effects.dir_job(JobQueue::BackgroundFile(Some(key)), Some(to), move |disk| {
                 let result = dir::rename_partition(disk, &path, &removed).map(MoveProgress::Abandoned);
                 let result = result.map_err(CopyError::from);
                 JobResult::Moved(token, Box::new(MoveStep { to, replica: None, result }))
@@ -184,12 +185,12 @@ impl Moves {
             *other == key && !matches!(operation, Operation::Search(..) | Operation::CorruptionScan(..))
         });
         if is_at_work || has_pending_retry(table, key) {
-            return;
+            return file_work::expedite(cx, table, key);
         }
         let Some(partition) = table.get(key) else { return };
         let from = partition.log.dir().to_path_buf();
         let parts = partition.log.parts();
-        self.work_on_copy(cx, table, key, JobQueue::File, move |disk, replica| {
+        self.work_on_copy(cx, table, key, JobQueue::AwaitedFile(Some(key)), move |disk, replica| {
             replica.settle(disk, &from, &parts).map(|()| MoveProgress::Settled)
         });
     }
@@ -219,7 +220,7 @@ impl Moves {
         let removed =
             old.with_file_name(DirName::marked(&partition.topic, key.partition, id, DirKind::Delete));
         let in_use = partition.log.files_in_use();
-        self.work_on_copy(cx, table, key, JobQueue::File, move |disk, replica| {
+        self.work_on_copy(cx, table, key, JobQueue::AwaitedFile(Some(key)), move |disk, replica| {
             let dir = promote(disk, &old, &removed, replica.dir(), &in_use)?;
             Ok(MoveProgress::Promoted(dir, removed))
         });
@@ -430,7 +431,7 @@ fn delete_future_replica(
     let Some(topic) = table.entries.get(&key).map(|entry| Arc::clone(&entry.topic)) else { return };
     let name = DirName::marked(&topic, key.partition, table.random(), DirKind::Delete);
     let token = table.begin(cx.node, key, Operation::Move);
-    cx.effects.dir_job(JobQueue::File, Some(to), move |disk| {
+    cx.effects.dir_job(JobQueue::BackgroundFile(Some(key)), Some(to), move |disk| {
         let result = dir::rename_partition(disk, replica.dir(), &name).map(MoveProgress::Abandoned);
         let result = result.map_err(CopyError::from);
         JobResult::Moved(token, Box::new(MoveStep { to, replica: None, result }))

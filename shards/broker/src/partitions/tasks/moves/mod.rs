@@ -141,7 +141,7 @@ impl Default for Moves {
             current: None,
             preferred: Map::default(),
             deletes: Vec::new(),
-            creations: SerialJobs::of(JobQueue::File),
+            creations: SerialJobs::of(JobQueue::BackgroundFile(None)),
         }
     }
 }

@@ -531,7 +531,8 @@ fn start_repair_job(
     let result = Ok(Progress::More);
     let mut step = Box::new(RepairStep { repair, result, compacted_end: None, moved_bytes: 0 });
     run.in_flight = Some(InFlight::Operation);
-    cx.effects.dir_job(if is_short { JobQueue::File } else { JobQueue::Long }, Some(run.dir), move |disk| {
+    let queue = if is_short { JobQueue::BackgroundFile(Some(key)) } else { JobQueue::Long };
+    cx.effects.dir_job(queue, Some(run.dir), move |disk| {
         step.result = job(disk, &mut step);
         step.moved_bytes += step.repair.as_mut().map_or(0, |repair| repair.take_moved());
         JobResult::Repaired(token, step)
