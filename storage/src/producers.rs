@@ -11,14 +11,18 @@
 
 pub mod corrections;
 mod displaced;
+mod eviction;
+pub mod table;
 
 use std::collections::VecDeque;
 
-use protocol::{Map, Offset, ProducerEpoch, ProducerId, Timestamp};
+use protocol::{Offset, ProducerEpoch, ProducerId, Timestamp};
 
 use crate::batch::{BatchInfo, Marker, NO_SEQUENCE, add_sequence, sub_sequence};
 use crate::txn_index::AbortedTxn;
 use displaced::Displaced;
+use eviction::Eviction;
+use table::ProducerTable;
 
 /// The last epoch of a producer id.
 const EPOCH_MAX: ProducerEpoch = ProducerEpoch(i16::MAX);
@@ -237,12 +241,13 @@ struct Undo {
 /// The producers of one partition.
 #[derive(Debug)]
 pub struct Producers {
-    entries: Map<ProducerId, ProducerEntry>,
+    entries: ProducerTable,
     ongoing: VecDeque<OngoingTxn>,
     unreplicated: VecDeque<CompletedTxn>,
     end: Offset,
     undo: VecDeque<Undo>,
     entries_max: usize,
+    eviction: Option<Eviction>,
     dropped_count: u64,
     pub(crate) displaced: Displaced,
 }
@@ -252,29 +257,36 @@ impl Producers {
     #[must_use]
     pub fn new(end: Offset, entries_max: usize) -> Self {
         Self {
-            entries: Map::default(),
+            entries: ProducerTable::default(),
             ongoing: VecDeque::new(),
             unreplicated: VecDeque::new(),
             end,
             undo: VecDeque::new(),
             entries_max,
+            eviction: None,
             dropped_count: 0,
             displaced: Displaced::default(),
         }
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (ProducerId, &ProducerEntry)> {
-        self.entries.iter().map(|(&id, entry)| (id, entry))
+        self.entries.iter()
+    }
+
+    /// The entries. A job takes a copy, which shares their memory.
+    #[must_use]
+    pub fn table(&self) -> &ProducerTable {
+        &self.entries
     }
 
     #[must_use]
     pub fn get(&self, id: ProducerId) -> Option<&ProducerEntry> {
-        self.entries.get(&id)
+        self.entries.get(id)
     }
 
     #[must_use]
     pub fn count(&self) -> usize {
-        self.entries.len()
+        self.entries.count()
     }
 
     /// The number of producers evicted at the limit.
@@ -305,7 +317,7 @@ impl Producers {
     /// Prepends a batch of the producer's epoch that its snapshot omitted. Returns whether the batch was
     /// accepted.
     pub fn recall(&mut self, id: ProducerId, batch: BatchMetadata) -> bool {
-        self.entries.get_mut(&id).is_some_and(|entry| entry.recall(batch))
+        self.entries.get_mut(id).is_some_and(|entry| entry.recall(batch))
     }
 
     /// Open transactions in the order of their first offsets.
@@ -316,7 +328,7 @@ impl Producers {
     /// Whether this producer has a transaction of this epoch open here.
     #[must_use]
     pub fn has_ongoing(&self, id: ProducerId, epoch: ProducerEpoch) -> bool {
-        self.entries.get(&id).is_some_and(|entry| entry.txn_first.is_some() && entry.epoch == epoch)
+        self.entries.get(id).is_some_and(|entry| entry.txn_first.is_some() && entry.epoch == epoch)
     }
 
     /// The first offset that may still be aborted, or whose marker may still be lost.
@@ -340,14 +352,14 @@ impl Producers {
     /// Timestamp of the producer whose transaction has been open the longest, -1 if none is.
     #[must_use]
     pub fn oldest_txn_last_timestamp(&self) -> Timestamp {
-        let oldest = self.ongoing.front().and_then(|txn| self.entries.get(&txn.producer_id));
+        let oldest = self.ongoing.front().and_then(|txn| self.entries.get(txn.producer_id));
         oldest.map_or(Timestamp::NONE, |entry| entry.last_timestamp)
     }
 
     /// The remembered batch that has exactly the epoch and sequences of `info`.
     #[must_use]
     pub fn duplicate(&self, info: &BatchInfo) -> Option<BatchMetadata> {
-        let entry = self.entries.get(&info.producer_id)?;
+        let entry = self.entries.get(info.producer_id)?;
         duplicate_in(entry, info)
     }
 
@@ -356,7 +368,7 @@ impl Producers {
         if info.producer_id.0 < 0 || origin == Origin::Replication {
             return Ok(());
         }
-        let Some(entry) = self.entries.get(&info.producer_id) else {
+        let Some(entry) = self.entries.get(info.producer_id) else {
             // An unknown producer has epoch -1.
             return if info.producer_epoch < ProducerEpoch::NONE {
                 Err(ProducerError::OldEpoch)
@@ -413,20 +425,23 @@ impl Producers {
         if info.producer_id.0 < 0 || (info.control && info.marker.is_none()) {
             return None;
         }
-        if self.entries.len() >= self.entries_max && !self.entries.contains_key(&info.producer_id) {
+        let id = info.producer_id;
+        if self.entries.count() >= self.entries_max && self.entries.get(id).is_none() {
             self.evict_idle_producers();
         }
-        let id = info.producer_id;
-        let known = self.entries.get(&id).copied();
-        let mut entry = known.unwrap_or(ProducerEntry::EMPTY);
+        let (entry, is_new) = self.entries.get_or_add(id);
         // An unknown producer may start at any sequence. So if its first batch is rolled back, an empty entry
         // is kept; otherwise its later batches would be accepted ahead of the retried first batch.
         let is_first = info.marker.is_none() && info.base_sequence == 0;
-        let before = known.or(is_first.then_some(ProducerEntry {
-            epoch: info.producer_epoch,
-            last_timestamp: info.max_timestamp,
-            ..ProducerEntry::EMPTY
-        }));
+        let before = if is_new {
+            is_first.then_some(ProducerEntry {
+                epoch: info.producer_epoch,
+                last_timestamp: info.max_timestamp,
+                ..ProducerEntry::EMPTY
+            })
+        } else {
+            Some(*entry)
+        };
         let mut undo = Undo { base, producer_id: id, before, started: false, completed: None };
         let mut aborted = None;
         match info.marker {
@@ -448,7 +463,7 @@ impl Producers {
             }
             None => {
                 entry.set_epoch(info.producer_epoch);
-                self.displaced.before_push(id, &entry);
+                self.displaced.before_push(id, entry);
                 entry.push(BatchMetadata::new(info, last));
                 entry.last_timestamp = info.max_timestamp;
                 if info.transactional && entry.txn_first.is_none() {
@@ -458,7 +473,6 @@ impl Producers {
                 }
             }
         }
-        self.entries.insert(id, entry);
         if undoable {
             self.undo.push_back(undo);
         }
@@ -467,7 +481,7 @@ impl Producers {
 
     /// Ends a transaction whose abort marker cannot be read.
     pub(crate) fn apply_lost_abort(&mut self, txn: &AbortedTxn) {
-        let entry = self.entries.get_mut(&txn.producer_id);
+        let entry = self.entries.get_mut(txn.producer_id);
         if let Some(first) = entry.and_then(|entry| entry.txn_first.take_if(|first| *first < txn.last)) {
             self.complete(first, txn.last);
         }
@@ -483,7 +497,7 @@ impl Producers {
     /// The records that [`Self::roll_back`] would discard. The ranges of a producer may overlap.
     pub fn sequences_from(&self, end: Offset) -> impl Iterator<Item = Sequences> {
         self.undo.iter().filter(move |undo| undo.base >= end).filter_map(move |undo| {
-            let entry = self.entries.get(&undo.producer_id)?;
+            let entry = self.entries.get(undo.producer_id)?;
             let oldest = entry.batches().iter().find(|batch| batch.last_offset >= end)?;
             let before = undo.before.filter(|before| before.epoch == entry.epoch);
             let first = before.map_or(oldest.first_sequence(), |it| add_sequence(it.last_sequence(), 1));
@@ -507,9 +521,9 @@ impl Producers {
                 self.insert_ongoing(txn);
             }
             match undo.before {
-                Some(before) => self.entries.insert(undo.producer_id, before),
-                None => self.entries.remove(&undo.producer_id),
-            };
+                Some(before) => *self.entries.get_or_add(undo.producer_id).0 = before,
+                None => self.entries.remove(undo.producer_id),
+            }
         }
         self.displaced.roll_back(end);
         self.end = end;
@@ -530,13 +544,15 @@ impl Producers {
         }
     }
 
-    /// Expires producers that have been idle for `after_ms` and have no transaction open. Must not be called
-    /// between plan and completion of a write of that producer: a rollback would bring it back, which is
-    /// harmless.
-    pub fn expire(&mut self, now: Timestamp, after_ms: i64) {
-        self.entries.retain(|_, entry| !entry.expired(now, after_ms));
-        self.displaced.expire(now);
-        self.displaced.retain(|id| self.entries.contains_key(id));
+    /// Expires producers that have been idle for `after_ms` and have no transaction open, in one chunk of the
+    /// table. The first call is for [`ProducerTable::START`], and each returns where to continue. A rollback
+    /// may bring a producer back, which is harmless.
+    #[must_use]
+    pub fn expire(&mut self, now: Timestamp, after_ms: i64, from: ProducerId) -> Option<ProducerId> {
+        let next = self.entries.sweep_chunk(from, |_, entry| entry.expired(now, after_ms));
+        self.displaced.expire(from, next, now);
+        self.displaced.forget_unknown(from, next, &self.entries);
+        next
     }
 
     fn complete(&mut self, first: Offset, last: Offset) -> Option<OngoingTxn> {
@@ -565,27 +581,6 @@ impl Producers {
     fn remove_ongoing(&mut self, first: Offset) -> Option<OngoingTxn> {
         let at = self.ongoing.binary_search_by_key(&first, |txn| txn.first).ok()?;
         self.ongoing.remove(at)
-    }
-
-    /// Evicts the quarter of the producers that have been idle the longest, except those with an open
-    /// transaction or a batch that could still be rolled back. The cost is linear, and amortized over the new
-    /// producers that fit in afterwards.
-    fn evict_idle_producers(&mut self) {
-        let mut times: Vec<i64> = self.entries.values().map(|entry| entry.last_timestamp.0).collect();
-        if times.is_empty() {
-            return;
-        }
-        let quarter = times.len() / 4;
-        let (_, &mut border, _) = times.select_nth_unstable(quarter);
-        let before = self.entries.len();
-        let undo = &self.undo;
-        self.entries.retain(|&id, entry| {
-            entry.txn_first.is_some()
-                || entry.last_timestamp.0 > border
-                || undo.iter().any(|planned| planned.producer_id == id)
-        });
-        self.displaced.retain(|id| self.entries.contains_key(id));
-        self.dropped_count += (before - self.entries.len()) as u64;
     }
 }
 
@@ -777,5 +772,43 @@ mod tests {
         assert!(state.get(ProducerId(4)).is_none());
         assert!(state.get(ProducerId(99)).is_some());
         assert!(state.dropped_count() > 20);
+    }
+
+    /// Producer `id` has last written at `time_of(id)`.
+    fn many(count: i64, count_max: usize, time_of: impl Fn(i64) -> i64) -> Producers {
+        let mut state = Producers::new(Offset(0), count_max);
+        for id in 0..count {
+            let info = BatchInfo { max_timestamp: Timestamp(time_of(id)), ..data(id, 0, 0, 1, id == 3) };
+            let before = state.dropped_count();
+            state.apply(&info, state.end(), None, false);
+            assert!(state.dropped_count() - before <= 1_024, "one append has swept the whole table");
+            assert!(state.count() <= count_max + count_max / 500);
+        }
+        state
+    }
+
+    #[test]
+    fn large_table_at_its_limit_evicts_the_longest_idle_in_small_parts() {
+        // The idle producers have the highest ids, which a sweep reaches last.
+        let time_of = |id| if id < 20_000 { 20_000 - id } else { id };
+        let state = many(24_000, 20_000, time_of);
+        assert!(state.dropped_count() >= 3_960);
+        assert!((0..14_000).chain(20_000..24_000).all(|id| state.get(ProducerId(id)).is_some()));
+    }
+
+    #[test]
+    fn producers_expire_in_parts_while_others_arrive() {
+        let mut state = many(5_000, 10_000, |id| id % 2 * 1_000);
+        let mut cursor = Some(ProducerTable::START);
+        let mut added_count = 0;
+        while let Some(from) = cursor {
+            let before = state.count();
+            cursor = state.expire(Timestamp(1_000), 500, from);
+            assert!(before - state.count() <= 128);
+            append(&mut state, &data(10_000 + added_count, 0, 0, 1, false)).unwrap();
+            added_count += 1;
+        }
+        assert!(state.iter().all(|(_, entry)| entry.last_timestamp.0 == 1_000));
+        assert_eq!(state.count(), 2_500 + added_count as usize);
     }
 }

@@ -5,6 +5,7 @@
 
 use protocol::{Offset, ProducerEpoch, ProducerId, Timestamp};
 
+use crate::producers::table::ProducerTable;
 use crate::producers::{BatchMetadata, ProducerEntry, Producers};
 
 const VERSION: i16 = 1;
@@ -16,13 +17,15 @@ const ENTRY_BYTES: usize = 46;
 /// Encodes a snapshot. Entries are in the order of producer ids, so that equal states give equal bytes.
 #[must_use]
 pub fn encode(producers: &Producers) -> Vec<u8> {
-    let mut entries: Vec<_> = producers.iter().collect();
-    entries.sort_unstable_by_key(|&(id, _)| id);
-    let mut bytes = Vec::with_capacity(ENTRIES_AT + entries.len() * ENTRY_BYTES);
+    encode_table(producers.table())
+}
+
+pub(crate) fn encode_table(entries: &ProducerTable) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(ENTRIES_AT + entries.count() * ENTRY_BYTES);
     bytes.extend_from_slice(&VERSION.to_be_bytes());
     bytes.extend_from_slice(&[0; 4]);
-    bytes.extend_from_slice(&(entries.len() as i32).to_be_bytes());
-    for (id, entry) in entries {
+    bytes.extend_from_slice(&(entries.count() as i32).to_be_bytes());
+    for (id, entry) in entries.iter() {
         let last = entry.batches().last();
         bytes.extend_from_slice(&id.0.to_be_bytes());
         bytes.extend_from_slice(&entry.epoch.0.to_be_bytes());

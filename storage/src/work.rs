@@ -4,11 +4,14 @@
 //! or after a newer one of the same kind, does no harm: positions and names are absolute.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use protocol::Offset;
 
 use crate::file::FileRef;
+use crate::producers::table::ProducerTable;
 use crate::segment::SegmentId;
+use crate::snapshot;
 
 /// A write to a sidecar file: an index or a producer snapshot.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -17,6 +20,20 @@ pub struct Piece {
     /// The file position.
     pub at: u64,
     pub bytes: Vec<u8>,
+}
+
+/// A producer snapshot that its job has yet to encode, which takes milliseconds for many producers.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct SnapshotWrite {
+    pub path: PathBuf,
+    pub producers: Arc<ProducerTable>,
+}
+
+impl SnapshotWrite {
+    #[must_use]
+    pub fn encode(&self) -> Piece {
+        Piece { path: self.path.clone(), at: 0, bytes: snapshot::encode_table(&self.producers) }
+    }
 }
 
 /// A write of buffered index entries.
@@ -75,7 +92,7 @@ pub struct Finish {
     /// The last index entries.
     pub sidecars: SidecarWrite,
     /// The producer snapshot at the segment's end offset.
-    pub snapshot: Option<Piece>,
+    pub snapshot: Option<SnapshotWrite>,
     /// Everything is already on disk, so a log without appends since it was opened costs no I/O at shutdown.
     pub complete: bool,
     /// The log was truncated or removed from outside. It is not trimmed, and its offset and time indexes stay
@@ -95,7 +112,7 @@ pub struct DeleteSegments {
     /// How long the renamed files stay.
     pub delay_ms: i64,
     /// The new segment's file, and the producer snapshot at its base offset.
-    pub begin: Option<(PathBuf, Piece)>,
+    pub begin: Option<(PathBuf, SnapshotWrite)>,
 }
 
 /// Replaces segments with their cleaned copy, which takes the name of the first.

@@ -95,7 +95,7 @@ fn producers(bytes: &[u8]) {
     producers.on_log_start(Offset(10));
     let _ = (producers.first_unstable(), producers.oldest_txn_last_timestamp());
     producers.roll_back(Offset(5));
-    producers.expire(Timestamp(i64::MAX), 0);
+    let _ = producers.expire(Timestamp(i64::MAX), 0, storage::producers::table::ProducerTable::START);
 }
 
 fn epochs(bytes: &[u8], a: i64, b: i64) {

@@ -36,8 +36,8 @@ pub fn finish(disk: &dyn Disk, work: &Finish) -> io::Result<()> {
     } else {
         finish_log(disk, work)?;
     }
-    if let Some(piece) = &work.snapshot {
-        write_snapshot(disk, piece)?;
+    if let Some(snapshot) = &work.snapshot {
+        write_snapshot(disk, &snapshot.encode())?;
     }
     disk.sync_dir(&work.dir)
 }
@@ -77,7 +77,7 @@ pub fn close(disk: &dyn Disk, work: &Finish) -> io::Result<()> {
     }
     put_sidecars(disk, &work.sidecars, false)?;
     match &work.snapshot {
-        Some(piece) => disk.open(&piece.path, OpenMode::Truncate)?.write_at(&piece.bytes, 0),
+        Some(it) => disk.open(&it.path, OpenMode::Truncate)?.write_at(&it.encode().bytes, 0),
         None => Ok(()),
     }
 }
@@ -180,7 +180,7 @@ pub fn rename_deleted(disk: &dyn Disk, work: &DeleteSegments) -> io::Result<()> 
             created => created?,
         };
         // The deletion must proceed on a full disk, because it frees space.
-        write_snapshot_unless_full(disk, snapshot)?;
+        write_snapshot_unless_full(disk, &snapshot.encode())?;
         disk.sync_dir(&work.dir)?;
     }
     for path in segment_files(&work.dir, &work.bases) {

@@ -10,7 +10,6 @@ use crate::batch::BatchInfo;
 use crate::file::FileRef;
 use crate::producers::{BatchMetadata, Origin, ProducerError};
 use crate::segment::{Segment, Stage};
-use crate::snapshot;
 
 /// Where to write a batch, and the offsets for the response.
 #[derive(Clone, Debug)]
@@ -249,7 +248,7 @@ impl Log {
         if self.producers.end() < base {
             self.producers.set_end(base);
         }
-        self.snapshots.push_back((base, snapshot::encode(&self.producers)));
+        self.snapshots.push_back((base, self.producers.table().clone()));
         let jitter_ms = self.jitter();
         let origin = segment_origin_end(self.active());
         self.segments.push_back(Segment::new(&self.dir, base, now.wall, jitter_ms, origin));
@@ -272,7 +271,7 @@ impl Log {
             if snapshot.is_some() {
                 self.snapshot_at = next;
             }
-            self.enqueue_finish(done, snapshot.map(|(_, bytes)| bytes));
+            self.enqueue_finish(done, snapshot.map(|(_, producers)| producers));
         }
     }
 }

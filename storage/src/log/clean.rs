@@ -11,9 +11,10 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use protocol::{Map, Now, Offset, ProducerEpoch, ProducerId, Timestamp};
+use protocol::{Now, Offset, Timestamp};
 
 use super::{Hole, LoadedSegment, Log};
+use crate::producers::table::ProducerTable;
 use crate::segment::{SegmentId, Stage};
 use crate::txn_index::AbortedTxn;
 use crate::work::Replace;
@@ -56,15 +57,6 @@ pub struct Source {
     pub holes: Vec<Hole>,
 }
 
-/// A producer's last batch or marker, which the cleaner must retain to validate the next batch.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum LastRecord {
-    /// Its last batch ends at this offset.
-    Batch(Offset),
-    /// Only a marker of this epoch is known.
-    Marker(ProducerEpoch),
-}
-
 /// The state of a log that a compaction needs.
 #[derive(Clone, Debug)]
 pub struct CleanPlan {
@@ -78,8 +70,8 @@ pub struct CleanPlan {
     pub end: Offset,
     /// The aborted transactions that overlap the sources, sorted by first offset.
     pub aborted: Vec<AbortedTxn>,
-    /// Producers whose last batch or marker is in the sources.
-    pub producers: Map<ProducerId, LastRecord>,
+    /// The cleaner retains each producer's last batch or marker.
+    pub producers: ProducerTable,
     /// The start time of the compaction.
     pub now: Timestamp,
     /// As in [`CleanRules`].
@@ -187,17 +179,13 @@ impl Log {
         let mut aborted: Vec<_> =
             aborted.filter(|txn| txn.first < end && txn.last < self.high_watermark).copied().collect();
         aborted.sort_unstable_by_key(|txn| txn.first);
-        let producers = self.producers.iter().filter_map(|(id, entry)| match entry.batches().last() {
-            Some(batch) => (batch.last_offset < end).then_some((id, LastRecord::Batch(batch.last_offset))),
-            None => Some((id, LastRecord::Marker(entry.epoch))),
-        });
         Some(CleanPlan {
             dir: self.dir.clone(),
             sources: sources.collect(),
             dirty_from: self.dirty_from(),
             end,
             aborted,
-            producers: producers.collect(),
+            producers: self.producers.table().clone(),
             now,
             delete_retention_ms: rules.delete_retention_ms,
             segment_bytes: self.config.segment_bytes,

@@ -28,13 +28,14 @@ mod tiered;
 use std::collections::{BTreeSet, VecDeque};
 use std::path::PathBuf;
 
-use protocol::{LeaderEpoch, Now, Offset, Rng, Timestamp};
+use protocol::{LeaderEpoch, Now, Offset, ProducerId, Rng, Timestamp};
 
 use crate::config::LogConfig;
 use crate::epochs::Epochs;
 use crate::file::FileRef;
 use crate::lookup::BatchLocation;
 use crate::producers::Producers;
+use crate::producers::table::ProducerTable;
 use crate::segment::{Segment, SegmentId, Stage, Tip};
 use crate::txn_index::AbortedTxn;
 use crate::work::Work;
@@ -169,7 +170,7 @@ pub struct Log {
     /// Deleted segments whose files may not have been renamed yet.
     pending_deletes: BTreeSet<Offset>,
     /// Producer snapshots of planned rolls, by the new segment's base.
-    snapshots: VecDeque<(Offset, Vec<u8>)>,
+    snapshots: VecDeque<(Offset, ProducerTable)>,
     epochs: Epochs,
     epochs_enqueued: u64,
     /// The checkpoint file may still list an empty epoch that was dropped when the log was opened.
@@ -427,9 +428,10 @@ impl Log {
         &self.producers
     }
 
-    /// Expires producers after `producer.id.expiration.ms`.
-    pub fn expire_producers(&mut self, now: Now) {
-        self.producers.expire(now.wall, self.config.producer_expiration_ms);
+    /// Expires producers after `producer.id.expiration.ms`, in parts: see [`Producers::expire`].
+    #[must_use]
+    pub fn expire_producers(&mut self, now: Now, from: ProducerId) -> Option<ProducerId> {
+        self.producers.expire(now.wall, self.config.producer_expiration_ms, from)
     }
 
     #[must_use]

@@ -93,7 +93,7 @@ impl Log {
                 finish.dir.clone_from(&self.dir);
                 finish.log = self.counterpart(&finish.log);
                 sidecars(&mut finish.sidecars);
-                finish.snapshot.iter_mut().for_each(|piece| there(&mut piece.path));
+                finish.snapshot.iter_mut().for_each(|snapshot| there(&mut snapshot.path));
             }
             Work::Sidecars(write) => sidecars(write),
             Work::Epochs { path, .. } => there(path),

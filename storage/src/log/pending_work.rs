@@ -4,14 +4,18 @@
 //! The owning shard polls for work after every turn in which the log changed. The work may be slow, since the
 //! log does not depend on it until its completion is reported.
 
+use std::sync::Arc;
+
 use protocol::{Now, Offset};
 
 use super::Log;
 use crate::names;
+use crate::producers::table::ProducerTable;
 use crate::segment::{Segment, Stage};
-use crate::snapshot;
 use crate::txn_index::ENTRY_BYTES;
-use crate::work::{EntryCounts, Finish, Piece, Preallocate, SidecarWrite, SidecarsDone, SyncPlan, Work};
+use crate::work::{
+    EntryCounts, Finish, Piece, Preallocate, SidecarWrite, SidecarsDone, SnapshotWrite, SyncPlan, Work,
+};
 
 /// Index entries of the active segment that may be buffered before they must be written.
 const TAIL_ENTRIES_MAX: u32 = 1024;
@@ -145,7 +149,7 @@ impl Log {
         let snapshot_due = self.producers.end() > self.snapshot_at || self.snapshot_at > self.end;
         let snapshot = snapshot_due.then(|| {
             self.snapshot_at = self.end;
-            self.snapshot_piece(self.end, snapshot::encode(&self.producers))
+            self.snapshot_write(self.end, self.producers.table().clone())
         });
         let segment = self.active_mut();
         segment.push_time();
@@ -236,15 +240,15 @@ impl Log {
         active.allocated.saturating_sub(u64::from(active.tip.size))
     }
 
-    pub(super) fn enqueue_finish(&mut self, base: Offset, snapshot: Option<Vec<u8>>) {
+    pub(super) fn enqueue_finish(&mut self, base: Offset, snapshot: Option<ProducerTable>) {
         let Ok(at) = self.segments.binary_search_by_key(&base, |segment| segment.base) else { return };
         let next = self.segments.get(at + 1).map_or(self.end, |segment| segment.base);
-        let snapshot = snapshot.map(|bytes| self.snapshot_piece(next, bytes));
+        let snapshot = snapshot.map(|producers| self.snapshot_write(next, producers));
         let finish = self.finish_of(at, snapshot);
         self.work.push_back(Work::Finish(finish));
     }
 
-    fn finish_of(&self, at: usize, snapshot: Option<Piece>) -> Finish {
+    fn finish_of(&self, at: usize, snapshot: Option<SnapshotWrite>) -> Finish {
         let segment = &self.segments[at];
         let end = self.segments.get(at + 1).map_or(self.end, |segment| segment.base);
         Finish {
@@ -263,8 +267,9 @@ impl Log {
         }
     }
 
-    pub(super) fn snapshot_piece(&self, at: Offset, bytes: Vec<u8>) -> Piece {
-        Piece { path: names::segment_path(&self.dir, at, names::SNAPSHOT), at: 0, bytes }
+    pub(super) fn snapshot_write(&self, at: Offset, producers: ProducerTable) -> SnapshotWrite {
+        let path = names::segment_path(&self.dir, at, names::SNAPSHOT);
+        SnapshotWrite { path, producers: Arc::new(producers) }
     }
 
     fn set_persisted(&mut self, done: &SidecarsDone) {

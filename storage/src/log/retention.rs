@@ -10,11 +10,11 @@ use std::path::PathBuf;
 use protocol::{Now, Offset, Timestamp};
 
 use super::{Hole, Loaded, Log};
+use crate::names;
 use crate::remote::RemoteLog;
 use crate::remote::retention::SLICE_COUNT;
 use crate::segment::{Segment, Stage};
-use crate::work::{DeleteSegments, Piece, Work};
-use crate::{names, snapshot};
+use crate::work::{DeleteSegments, SnapshotWrite, Work};
 
 /// The number of deleted segments, by reason.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -265,7 +265,7 @@ impl Log {
         // disk would record the log end offset.
         let begin = self.segments.get(count).is_none_or(|left| left.base == self.end).then(|| {
             self.roll(now);
-            let snapshot = self.snapshot_piece(self.end, snapshot::encode(&self.producers));
+            let snapshot = self.snapshot_write(self.end, self.producers.table().clone());
             (names::segment_path(&self.dir, self.end, names::LOG), snapshot)
         });
         let bases: Vec<Offset> = self
@@ -324,7 +324,7 @@ impl Log {
 
     /// Each deletion repeats the earlier ones that may have failed, so a newer segment is never renamed
     /// before an older one and no gap is left.
-    fn enqueue_delete(&mut self, bases: Vec<Offset>, begin: Option<(PathBuf, Piece)>) {
+    fn enqueue_delete(&mut self, bases: Vec<Offset>, begin: Option<(PathBuf, SnapshotWrite)>) {
         let delay_ms = self.config.file_delete_delay_ms;
         self.pending_deletes.extend(bases);
         let bases = self.pending_deletes.iter().copied().collect();

@@ -7,8 +7,12 @@
 //!
 //! Nothing here is stored: after a restart such a retry gets OUT_OF_ORDER_SEQUENCE_NUMBER.
 
-use protocol::{Map, Offset, ProducerEpoch, ProducerId, Timestamp};
+use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Included, Unbounded};
 
+use protocol::{Offset, ProducerEpoch, ProducerId, Timestamp};
+
+use super::table::ProducerTable;
 use super::{BATCHES_MAX, BatchMetadata, ProducerEntry};
 use crate::batch::BatchInfo;
 
@@ -21,7 +25,7 @@ const KEPT_MS_MIN: i64 = 10 * 60 * 1000;
 pub(crate) struct Displaced {
     /// Where the newest leader epoch begins.
     pub epoch_start: Offset,
-    producers: Map<ProducerId, Batches>,
+    producers: BTreeMap<ProducerId, Batches>,
 }
 
 #[derive(Default, Debug)]
@@ -65,12 +69,29 @@ impl Displaced {
         self.producers.values_mut().for_each(|it| it.batches.retain(|(_, batch)| batch.last_offset < end));
     }
 
-    pub(super) fn expire(&mut self, now: Timestamp) {
-        self.producers.retain(|_, it| now.0.saturating_sub(it.checked_at.get_or_insert(now).0) < KEPT_MS_MIN);
+    /// Expires the batches of the producers from `from` on, and before `end` if there is one.
+    pub(super) fn expire(&mut self, from: ProducerId, end: Option<ProducerId>, now: Timestamp) {
+        self.remove_if(from, end, |_, it| {
+            now.0.saturating_sub(it.checked_at.get_or_insert(now).0) >= KEPT_MS_MIN
+        });
     }
 
-    pub(super) fn retain(&mut self, is_known: impl Fn(&ProducerId) -> bool) {
-        self.producers.retain(|id, _| is_known(id));
-        self.producers.shrink_to_fit();
+    /// Drops the batches of those producers in the same range that `known` no longer has.
+    pub(super) fn forget_unknown(
+        &mut self,
+        from: ProducerId,
+        end: Option<ProducerId>,
+        known: &ProducerTable,
+    ) {
+        self.remove_if(from, end, |id, _| known.get(*id).is_none());
+    }
+
+    fn remove_if(
+        &mut self,
+        from: ProducerId,
+        end: Option<ProducerId>,
+        is_due: impl FnMut(&ProducerId, &mut Batches) -> bool,
+    ) {
+        self.producers.extract_if((Included(from), end.map_or(Unbounded, Excluded)), is_due).for_each(drop);
     }
 }

@@ -14,6 +14,7 @@ use storage::jobs::perform::run_lookup;
 use storage::jobs::scrub;
 use storage::log::TimestampSearch;
 use storage::lookup::Outcome;
+use storage::producers::table::ProducerTable;
 use storage::{Disk, Log};
 
 /// About when the archives were recorded.
@@ -86,7 +87,10 @@ fn a_clean_directory_matches_the_output_of_kafkas_tools() {
         let max_timestamp = log.max_timestamp().map_or("-1".into(), |(timestamp, _)| timestamp.0.to_string());
         assert_eq!(max_timestamp, row[6], "{partition}: max timestamp");
         // Kafka expires producers while loading; this log does so later.
-        log.expire_producers(Now { mono: protocol::Mono(0), wall: THEN });
+        assert_eq!(
+            log.expire_producers(Now { mono: protocol::Mono(0), wall: THEN }, ProducerTable::START),
+            None
+        );
         let mut known = Vec::new();
         for row in producers.iter().filter(|row| row[0] == topic && row[1] == number) {
             known.push(row[2..].join(" "));

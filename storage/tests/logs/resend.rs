@@ -12,6 +12,7 @@ use storage::jobs::dir::create_partition;
 use storage::jobs::open::{OpenRules, open_log};
 use storage::jobs::truncate::truncate_log;
 use storage::producers::Origin;
+use storage::producers::table::ProducerTable;
 use storage::{AppendError, Log, LogConfig};
 
 const DIR: &str = "/data/t-0";
@@ -224,7 +225,7 @@ fn a_reset_producer_does_not_recover_its_old_batches() {
     for n in 0..4 {
         fixture.write(batch(1, n, 1));
     }
-    fixture.log.expire_producers(now(i64::MAX / 2_000_000));
+    assert_eq!(fixture.log.expire_producers(now(i64::MAX / 2_000_000), ProducerTable::START), None);
     let reset = fixture.write(batch(1, 7, 1));
     fixture.restart(true);
     assert_eq!(fixture.log.producers().get(ProducerId(1)).unwrap().batches().len(), 1);

@@ -28,7 +28,7 @@ use super::walk::{Step, Walk};
 use crate::batch::Header;
 use crate::file::{Disk, File, OpenMode, ReserveUse};
 use crate::log::LoadedSegment;
-use crate::log::clean::{CleanPlan, LastRecord, OPENED_COUNT_MAX, Source};
+use crate::log::clean::{CleanPlan, OPENED_COUNT_MAX, Source};
 use crate::names;
 use crate::segment::SegmentId;
 
@@ -446,11 +446,11 @@ fn batch_retention(plan: &CleanPlan, header: &Header, bytes: &[u8], txn_status: 
         horizon.is_some_and(|horizon| horizon <= plan.now)
     };
     // A producer's last batch is retained, because its next batch is validated against it.
-    let is_last_of_producer = match plan.producers.get(&header.producer_id) {
-        Some(LastRecord::Batch(last)) => header.last == *last,
-        Some(LastRecord::Marker(epoch)) => header.control() && header.producer_epoch == *epoch,
-        None => false,
-    };
+    let producer = plan.producers.get(header.producer_id);
+    let is_last_of_producer = producer.is_some_and(|entry| match entry.batches().last() {
+        Some(batch) => header.last == batch.last_offset,
+        None => header.control() && header.producer_epoch == entry.epoch,
+    });
     BatchRetention {
         drops_records: txn_status == TxnStatus::Aborted || (is_idle_marker && is_past_horizon()),
         // The last batch of the cleaned range is retained too. It preserves the log end offset if all later

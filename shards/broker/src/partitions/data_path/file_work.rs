@@ -5,7 +5,6 @@ use std::io::ErrorKind;
 use protocol::{Mono, Now};
 use storage::Rollback;
 use storage::jobs::perform;
-use storage::names::DirName;
 use storage::work::{SyncPlan, Work};
 
 use super::failures::{self, maybe_check_files};
@@ -40,10 +39,9 @@ pub fn after_write(cx: &mut Cx<'_>, table: &mut Table, key: PartitionKey) {
         let dropped = partition.log.producers().dropped_count();
         if dropped != std::mem::replace(&mut partition.producers_dropped, dropped) {
             let what = "corelog.producers.max exceeded; evicted the producers that were idle longest";
-            let name = DirName::current(&partition.topic, key.partition);
-            let fields =
-                vec![("partition", name), partition.epoch_field(), ("forgotten", dropped.to_string())];
-            cx.effects.log(Level::Warn, what, fields);
+            cx.node.log_limiter.log(cx.now.mono, cx.effects, Level::Warn, what, || {
+                vec![partition.name_field(), partition.epoch_field(), ("forgotten", dropped.to_string())]
+            });
         }
         let plan = partition.sync_due(cx.now);
         let has_work = partition.log.has_pending_work();

@@ -5,6 +5,7 @@
 //! ten thousand of them must not stall a shard, and must cost no CPU while they are idle.
 
 use protocol::Now;
+use storage::producers::table::ProducerTable;
 use storage::work::Work;
 
 use super::{Tasks, free_space, missing_files};
@@ -191,7 +192,11 @@ impl Tasks {
                 }
                 MaintenanceTask::ProducerExpiration => part.iter().for_each(|key| {
                     if let Some(partition) = table.get(*key) {
-                        partition.log.expire_producers(cx.node.identity.shared.retention_hold.apply(cx.now));
+                        let now = cx.node.identity.shared.retention_hold.apply(cx.now);
+                        let mut from = ProducerTable::START;
+                        while let Some(next) = partition.log.expire_producers(now, from) {
+                            from = next;
+                        }
                     }
                 }),
             }
