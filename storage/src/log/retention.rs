@@ -12,7 +12,7 @@ use protocol::{Now, Offset, Timestamp};
 use super::{Hole, Loaded, Log};
 use crate::names;
 use crate::remote::RemoteLog;
-use crate::remote::retention::SLICE_COUNT;
+use crate::remote::retention::LOOKAHEAD_COUNT;
 use crate::segment::{Segment, Stage};
 use crate::work::{DeleteSegments, SnapshotWrite, Work};
 
@@ -88,7 +88,7 @@ impl Log {
             || remote.is_some_and(|remote| {
                 let earlier =
                     remote.finished_from(self.log_start).take_while(|it| it.base < self.local_start());
-                earlier.enumerate().all(|(count, it)| count < SLICE_COUNT && is_old(it.max_timestamp))
+                earlier.enumerate().all(|(count, it)| count < LOOKAHEAD_COUNT && is_old(it.max_timestamp))
             });
         let mut start = self.log_start;
         let mut left_bytes = self.size_bytes() as i64;

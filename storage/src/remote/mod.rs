@@ -150,7 +150,7 @@ impl RemoteLog {
         let Range { start, end } = range;
         let unfinished = self.unfinished().take_while(move |it| it.base.max(start) < end);
         unfinished
-            .take(retention::SLICE_COUNT)
+            .take(retention::LOOKAHEAD_COUNT)
             .filter(move |it| it.state == SegmentState::CopyStarted && !self.covers(it, start..end))
     }
 

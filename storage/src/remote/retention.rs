@@ -5,14 +5,16 @@
 //! - Only finished segments of the leader's own lineage move the log start, and never beyond the high
 //!   watermark.
 //! - Each record counts once towards `retention.bytes`, however many copies of it the two tiers hold.
-//! - No call looks at more than [`SLICE_COUNT`] segments.
+//! - No call looks at more than [`LOOKAHEAD_COUNT`] segments.
 
 use protocol::{Offset, Timestamp, Uuid};
 
 use super::{Position, RemoteLog, RemoteSegment, SegmentState};
 use crate::epochs::Epochs;
 
-pub const SLICE_COUNT: usize = 2048;
+/// How far a decision looks ahead. The segments beyond it are left to the next decision, which follows once
+/// this one has been carried out.
+pub const LOOKAHEAD_COUNT: usize = 2048;
 
 /// The local log of the leader.
 #[derive(Clone, Copy)]
@@ -50,7 +52,8 @@ impl Lineage<'_> {
     /// `limit`.
     #[must_use]
     pub fn start_by_time(&self, remote: &RemoteLog, limit: Timestamp) -> Offset {
-        let own = remote.finished_from(self.log_start).take(SLICE_COUNT).filter(|segment| self.has(segment));
+        let own =
+            remote.finished_from(self.log_start).take(LOOKAHEAD_COUNT).filter(|segment| self.has(segment));
         let expired = own.take_while(|it| it.max_timestamp < limit && it.last < self.high_watermark);
         expired.fold(self.log_start, |start, segment| start.max(segment.last.plus(1)))
     }
@@ -70,9 +73,10 @@ impl Lineage<'_> {
         SizeWalk { retention_bytes, counted_from, counted_bytes, visited_from: (counted_from, Uuid::ZERO) }
     }
 
-    /// As in Kafka, a segment expires only if the log still has `retention.bytes` without it.
+    /// As in Kafka, a segment expires only if the log still has `retention.bytes` without it. Pauses after
+    /// `count_max` segments.
     #[must_use]
-    pub fn walk(&self, remote: &RemoteLog, mut walk: SizeWalk) -> Walked {
+    pub fn walk(&self, remote: &RemoteLog, mut walk: SizeWalk, count_max: usize) -> Walked {
         if walk.counted_bytes + remote.finished_bytes <= walk.retention_bytes {
             return Walked::Done(self.log_start);
         }
@@ -81,7 +85,7 @@ impl Lineage<'_> {
             if entry.reach < self.log_start {
                 break;
             }
-            if count == SLICE_COUNT {
+            if count == count_max {
                 return Walked::Paused(walk);
             }
             walk.visited_from = *position;
@@ -121,7 +125,7 @@ impl Lineage<'_> {
         };
         remote
             .finished()
-            .take(SLICE_COUNT)
+            .take(LOOKAHEAD_COUNT)
             .filter(move |segment| segment.last < log_start || is_outdated(segment))
     }
 
@@ -130,7 +134,7 @@ impl Lineage<'_> {
     /// it is deleted only when finished segments have all of its offsets from the log start on.
     pub fn unfinished<'r>(&self, remote: &'r RemoteLog) -> impl Iterator<Item = &'r RemoteSegment> {
         let needed = self.log_start..Offset(i64::MAX);
-        let unfinished = remote.unfinished().take(SLICE_COUNT);
+        let unfinished = remote.unfinished().take(LOOKAHEAD_COUNT);
         unfinished
             .filter(move |it| it.state == SegmentState::DeleteStarted || remote.covers(it, needed.clone()))
     }

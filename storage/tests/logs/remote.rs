@@ -6,7 +6,7 @@ use storage::epochs::{EpochStart, Epochs};
 use storage::log::RestoredEpochs;
 use storage::remote::SegmentState::{CopyFinished, DeleteFinished, DeleteStarted};
 use storage::remote::records::{Change, SegmentRecord, metadata_partition};
-use storage::remote::retention::{Lineage, SLICE_COUNT, Walked};
+use storage::remote::retention::{Lineage, Walked};
 use storage::remote::{RemoteLog, RemoteSegment, SegmentState};
 use storage::{Loaded, Log, LogConfig};
 
@@ -77,12 +77,14 @@ fn start_by_size(
     let mut walk = lineage.begin_size_walk(log, local, retention_bytes);
     let mut slices = 1;
     loop {
-        match lineage.walk(log, walk) {
+        match lineage.walk(log, walk, STEP_COUNT) {
             Walked::Done(start) => return (start.0, slices),
             Walked::Paused(paused) => (walk, slices) = (paused, slices + 1),
         }
     }
 }
+
+const STEP_COUNT: usize = 32;
 
 pub fn tiered(local_retention_bytes: i64) -> LogConfig {
     let tiering = Tiering { is_copying: true, local_retention_ms: -1, local_retention_bytes };
@@ -275,7 +277,7 @@ fn only_deletion_records_raise_the_log_start_to_the_first_remote_segment() {
 fn retention_bytes_sums_a_long_remote_log_in_slices() {
     let mut log = RemoteLog::default();
     let known = epochs(&[(0, 0)]);
-    let count = 3 * SLICE_COUNT as i64;
+    let count = 3 * STEP_COUNT as i64;
     for offset in 0..count {
         log.apply(Change::Add(segment(offset as u128, offset, &[(0, offset)])));
         log.apply(update(offset as u128, CopyFinished));

@@ -149,7 +149,7 @@ impl Copier {
         let turn = &mut *cx.turn;
         let (partition, remote) = match turn.partitions.tiered(turn.now, turn.node, cx.key, turn.effects) {
             Ok(tiered) => tiered,
-            Err(NotReady::RestoringEpochs) => return Step::NotBefore(turn.now.mono.after_ms(1)),
+            Err(NotReady::RestoringEpochs) => return Step::NotBefore(turn.now.mono),
             Err(NotReady::NotLoaded) => return Step::Idle,
         };
         let Some(epoch) = copying_epoch(partition) else { return Step::Idle };

@@ -14,7 +14,7 @@ use metadata::config::failover::{HEARTBEAT_GAP_MS_MAX, SHORT_SESSION_MS};
 use protocol::{ErrorCode, Mono, Offset, Timestamp};
 use storage::Log;
 use storage::remote::records::Change;
-use storage::remote::retention::{Lineage, SLICE_COUNT, SizeWalk, Walked};
+use storage::remote::retention::{LOOKAHEAD_COUNT, Lineage, SizeWalk, Walked};
 use storage::remote::{RemoteLog, RemoteSegment, SegmentState};
 use storage::store::{StoreError, StoreRequest, StoreResult, StoredSegment};
 
@@ -34,7 +34,7 @@ pub struct Expirer {
     durable_start: Offset,
     /// How many of the abandoned copies are in the batch. The copier only appends to them.
     abandoned_count: usize,
-    /// The segments that are due for deletion, as far as one slice shows them.
+    /// The segments that are due for deletion, among the first [`LOOKAHEAD_COUNT`].
     pub lag: Backlog,
 }
 
@@ -42,7 +42,7 @@ pub struct Expirer {
 enum State {
     #[default]
     Idle,
-    /// The task stays in this state between two slices.
+    /// The task stays in this state between two steps.
     Sizing(SizeWalk),
     RaisingLogStart(Offset),
     Starting(Vec<StoredSegment>),
@@ -116,6 +116,7 @@ impl Expirer {
 
     fn apply_retention(&mut self, cx: &mut Context<'_, '_>, walk: Option<SizeWalk>) -> Step {
         let turn = &mut *cx.turn;
+        let step_count = turn.node.identity.slices.step_count;
         let held = turn.node.identity.shared.retention_hold.apply(turn.now).wall;
         let Ok((partition, remote)) = turn.partitions.tiered(turn.now, turn.node, cx.key, turn.effects)
         else {
@@ -127,20 +128,22 @@ impl Expirer {
         let limit = |retention: i64| u64::try_from(retention).ok().filter(|_| config.is_deleted());
         let oldest =
             limit(config.retention_ms).map(|_| Timestamp(held.0.saturating_sub(config.retention_ms)));
-        let by_time = oldest.map_or(lineage.log_start, |oldest| lineage.start_by_time(remote, oldest));
         let walked = limit(config.retention_bytes).map(|bytes| {
             let local = log.segments().map(|(base, size_bytes, _)| (base, size_bytes));
             let walk = walk.filter(|walk| walk.retention_bytes == bytes);
-            lineage.walk(remote, walk.unwrap_or_else(|| lineage.begin_size_walk(remote, local, bytes)))
+            let walk = walk.unwrap_or_else(|| lineage.begin_size_walk(remote, local, bytes));
+            lineage.walk(remote, walk, step_count)
         });
-        let start = match walked {
+        let by_size = match walked {
             Some(Walked::Paused(walk)) => {
                 self.state = State::Sizing(walk);
                 return Step::Again;
             }
-            Some(Walked::Done(by_size)) => by_time.max(by_size),
-            None => by_time,
+            Some(Walked::Done(by_size)) => by_size,
+            None => lineage.log_start,
         };
+        let by_time = oldest.map_or(lineage.log_start, |oldest| lineage.start_by_time(remote, oldest));
+        let start = by_time.max(by_size);
         if start > lineage.log_start {
             let reason = if start == by_time { "retention.ms" } else { "retention.bytes" };
             let fields =
@@ -177,7 +180,7 @@ impl Expirer {
     /// segments and leaves no gap.
     fn delete_all(&mut self, cx: &mut Context<'_, '_>) -> Step {
         let all = || cx.index().segments().rev();
-        self.lag = all().take(SLICE_COUNT).map(|segment| segment.size_bytes).collect();
+        self.lag = all().take(LOOKAHEAD_COUNT).map(|segment| segment.size_bytes).collect();
         let batch = all().take(BATCH_COUNT_MAX).map(|it| it.stored(cx.topic, cx.key.topic, cx.key.partition));
         let batch = batch.collect();
         self.delete(cx, batch)

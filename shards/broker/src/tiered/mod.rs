@@ -49,8 +49,8 @@ use consumer::Consumer;
 use members::{PartitionState, TieredPartition};
 use task::{Context, Outcome, Step};
 
-/// Tasks of each kind that one event starts. The others wait for the next millisecond.
-const STARTS_COUNT_MAX: usize = 8;
+/// The timer is among the node's steps.
+const NEXT_STEP: Mono = Mono(0);
 /// How often a task checks whether its index is loaded.
 const LOADING_INTERVAL_MS: i64 = 1_000;
 /// How long to wait for the followers to reach a new log start offset.
@@ -114,8 +114,19 @@ impl Tiered {
         std::mem::take(&mut self.needs_topic)
     }
 
+    /// One step: starts the first task of each kind that is due.
     pub fn on_timer(&mut self, turn: &mut Turn<'_>) {
+        if turn.partitions.table.are_closing() {
+            return;
+        }
         self.wake_at.take_if(|at| *at <= turn.now.mono);
+        for kind in Kind::ALL {
+            if let Some((_, key)) = self.next_of(turn.node, kind).filter(|(due, _)| *due <= turn.now.mono) {
+                self.queues[kind as usize].pop_first();
+                self.run(key, kind).due = None;
+                self.start(turn, key, kind);
+            }
+        }
         self.advance(turn);
     }
 
@@ -242,7 +253,7 @@ impl Tiered {
         assert_eq!(self.queues.iter().map(BTreeSet::len).sum::<usize>(), queued.count());
     }
 
-    /// Runs the tasks that are due, and sets the timer for the next one.
+    /// Resumes the tasks whose writes were read, and sets the timer for the next one that is due.
     fn advance(&mut self, turn: &mut Turn<'_>) {
         if turn.partitions.table.are_closing() {
             return;
@@ -257,25 +268,18 @@ impl Tiered {
                 self.unread.push((key, kind, offset, deadline));
             }
         }
-        for kind in Kind::ALL {
-            for _ in 0..STARTS_COUNT_MAX {
-                let Some((_, key)) = self.next_of(turn.node, kind).filter(|(due, _)| *due <= now) else {
-                    break;
-                };
-                self.queues[kind as usize].pop_first();
-                self.run(key, kind).due = None;
-                self.start(turn, key, kind);
-            }
-        }
-        let tasks =
-            Kind::ALL.map(|kind| self.next_of(turn.node, kind).map(|(due, _)| due.max(now.after_ms(1))));
+        let wake_at = |(due, _)| if due <= now { NEXT_STEP } else { due };
+        let tasks = Kind::ALL.map(|kind| self.next_of(turn.node, kind).map(wake_at));
         let writes = self.unread.iter().map(|(.., deadline)| *deadline).min();
         let next = tasks.into_iter().chain([writes, self.consumer.advance(turn)]).flatten().min();
         if let Some(next) = next.filter(|next| self.wake_at.is_none_or(|at| *next < at)) {
             if let Some(later) = self.wake_at.replace(next) {
                 turn.node.timers.remove(later, &Timer::Tiered);
             }
-            turn.node.timers.insert(next, Timer::Tiered);
+            match next {
+                NEXT_STEP => turn.node.steps.push_back(Timer::Tiered),
+                _ => turn.node.timers.insert(next, Timer::Tiered),
+            }
         }
     }
 

@@ -63,6 +63,8 @@ enum Step {
     Store(Uuid, StoreRequest),
     /// Continues after so many milliseconds.
     Pause(i64),
+    /// Continues as soon as the turn's budget allows.
+    Again,
     /// The index has no segment for these offsets, which are not local either. The request skips them.
     Unlisted(Range<Offset>),
     /// The remote tier has no result, so the request continues in the local log.
@@ -159,6 +161,11 @@ impl RemoteReads {
                 self.pending.insert(token, Pending { segment: None, ..pending });
                 return None;
             }
+            Step::Again => {
+                cx.node.steps.push_back(Timer::RemoteRead(token));
+                self.pending.insert(token, Pending { segment: None, ..pending });
+                return None;
+            }
             Step::Unlisted(_) => unreachable!("the request has skipped it"),
             Step::Respond(response) => Some(response),
             Step::ContinueLocally => match pending.goal {
@@ -242,7 +249,7 @@ impl Pending {
         };
         match &mut self.goal {
             Goal::Fetch(fetch) => fetch.step(node, partition, remote, response),
-            Goal::Search(search) => search.step(partition, remote, response),
+            Goal::Search(search) => search.step(partition, remote, response, node.identity.slices.step_count),
         }
     }
 }

@@ -18,8 +18,6 @@ use crate::partitions::partition::{Partition, list_offsets_error};
 use crate::partitions::table::Table;
 
 pub(super) const THROTTLE_BACKOFF_MS: i64 = 100;
-/// Segments whose largest timestamp is compared in one turn.
-const SLICE_COUNT: usize = 512;
 const NEWEST: Timestamp = Timestamp(i64::MAX);
 
 pub(super) struct RemoteSearch {
@@ -102,12 +100,13 @@ impl RemoteReads {
 }
 
 impl RemoteSearch {
-    /// `response` is to the request of the previous step.
+    /// `response` is to the request of the previous step. A step passes `segments_count` segments at most.
     pub fn step(
         &mut self,
         partition: &Partition,
         remote: &RemoteLog,
         response: Option<StoreResponse>,
+        segments_count: usize,
     ) -> Step {
         if let Err(error) = partition.validate_list_offsets(&self.query) {
             return Step::Respond(list_offsets_error(error));
@@ -125,7 +124,7 @@ impl RemoteSearch {
             None => {}
         }
         self.cursor = self.cursor.max(log.log_start());
-        for _ in 0..SLICE_COUNT {
+        for _ in 0..segments_count {
             let from = self.cursor;
             if from >= log.local_start() {
                 self.ceiling = self.passed;
@@ -148,7 +147,7 @@ impl RemoteSearch {
                 }
             };
         }
-        Step::Pause(1)
+        Step::Again
     }
 
     fn end_round(&mut self, partition: &Partition) -> Step {
@@ -165,7 +164,7 @@ impl RemoteSearch {
         };
         self.passed = Timestamp::NONE;
         self.cursor = partition.log.log_start();
-        Step::Pause(1)
+        Step::Again
     }
 }
 
