@@ -16,6 +16,7 @@
 //!   it announced that it would sleep;
 //! - it ends only when no operation owns a buffer.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -43,7 +44,7 @@ use crate::net::dialer::Dialer;
 use crate::net::load::Host;
 use crate::net::sockets::Sockets;
 use crate::notice::Notify;
-use crate::reports::Observation;
+use crate::reports::{Observation, PendingReport};
 use crate::spin::Spin;
 use crate::stats::{Snapshot, Stats};
 use crate::stopwatch::Stopwatch;
@@ -113,6 +114,8 @@ pub struct Loop<M, B> {
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) hosts: Arc<[Host]>,
     commands: Vec<Command>,
+    /// The queries that wait for the budget. Each requester has one in flight.
+    reports: VecDeque<PendingReport>,
     ready: Vec<Ready>,
     stats: Arc<Stats>,
     started_at: Mono,
@@ -150,6 +153,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             inbox: parts.inbox,
             hosts: parts.hosts,
             commands: Vec::new(),
+            reports: VecDeque::new(),
             ready: Vec::new(),
             stats: parts.stats,
             started_at: now.mono,
@@ -211,6 +215,10 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         );
         self.channels.drain(self.sockets.schedule.requests_count_max(), &mut self.events, &mut self.backend);
         self.take_commands();
+        // Each turn builds one report, also on a saturated shard.
+        if !self.reports.is_empty() {
+            self.build_report();
+        }
         // Moved connections are adopted after the inbox commands, so that this core already knows their
         // listeners.
         while let Some(moving) = self.channels.connections.pop() {
@@ -226,7 +234,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         }
         self.sockets.tick(self.now.mono, &mut self.backend, &mut self.events);
         let events_count = self.events.len() - received_count;
-        let unrelated_ns = self.run_passes(Budget::new(began));
+        let mut budget = Budget::new(began);
+        let unrelated_ns = self.run_passes(&mut budget);
         self.sockets
             .on_handled(Span::new(began, self.now.mono).ns().saturating_sub(unrelated_ns), events_count);
         for (conn, result) in self.files.take_loaded() {
@@ -242,6 +251,9 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             self.end_lap(self.backend.mono(), Worker::Task(Task::Requests), false);
         }
         self.files.expire(self.now.mono);
+        if !self.reports.is_empty() {
+            self.continue_reports(&mut budget);
+        }
         self.channels.move_on();
         self.channel_pauses += u64::from(self.channels.is_backed_up());
         self.channels.ring(&mut self.backend);
@@ -291,7 +303,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             return;
         }
         self.inbox.swap(&mut self.commands);
-        let has_report = self.commands.iter().any(|command| matches!(command, Command::Report(_)));
+        let mut probes_count = 0;
         for command in self.commands.drain(..) {
             let backend = &mut self.backend;
             let events = &mut self.events;
@@ -333,15 +345,12 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 Command::StoreDone { token, result } => events.push(Event::Store { token, result }),
                 // The requester may have stopped waiting.
                 Command::Pulse(ack) => drop(ack.send(())),
-                Command::Report(query) => {
-                    if let Some(report) = self.machine.report(&query.request) {
-                        let is_of_core = matches!(query.request, ReportRequest::Core);
-                        let links = if is_of_core { self.sockets.report_links() } else { Vec::new() };
-                        let seen = Observation { report, traffic: self.sockets.traffic().to_vec(), links };
-                        self.inbox.last_reports.record(&query.request, &seen);
-                        (query.on_report)(seen);
-                    }
+                // A liveness probe costs nothing, and must not wait for a turn that may hang.
+                Command::Report(query) if matches!(query.request, ReportRequest::Alive) => {
+                    self.reports.push_front(query);
+                    probes_count += 1;
                 }
+                Command::Report(query) => self.reports.push_back(query),
                 Command::SetLogLevel { logger, level } => {
                     let message = Mesh::SetLogLevel { logger, level };
                     events.push(Event::Mesh { from: self.channels.me(), message });
@@ -354,16 +363,37 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 }
             }
         }
-        if has_report {
-            let now = self.backend.mono();
-            let reports = (Worker::Task(Task::Reports), false);
-            self.stopwatch.lap(now, reports, &mut self.files.slow, &self.machine);
+        (0..probes_count).for_each(|_| self.build_report());
+    }
+
+    /// Responds to the oldest query.
+    #[cold]
+    fn build_report(&mut self) {
+        let Some(query) = self.reports.pop_front() else { return };
+        if let Some(report) = self.machine.report(&query.request) {
+            let is_of_core = matches!(query.request, ReportRequest::Core);
+            let links = if is_of_core { self.sockets.report_links() } else { Vec::new() };
+            let seen = Observation { report, traffic: self.sockets.traffic().to_vec(), links };
+            self.inbox.last_reports.record(&query.request, &seen);
+            (query.on_report)(seen);
+        }
+        let reports = (Worker::Task(Task::Reports), false);
+        self.stopwatch.lap(self.backend.mono(), reports, &mut self.files.slow, &self.machine);
+    }
+
+    /// Builds further reports with what the machine's steps have left of the budget.
+    #[cold]
+    fn continue_reports(&mut self, budget: &mut Budget) {
+        while !self.reports.is_empty() && !budget.is_spent(self.now.mono) {
+            self.build_report();
+            let began = std::mem::replace(&mut self.now.mono, self.backend.mono());
+            budget.spend(Span::new(began, self.now.mono).ns(), 0);
         }
     }
 
     /// Runs the state machine and performs its effects until no event is left, up to `PASSES_MAX` times.
     /// Returns the part of that time which no request has caused: waits for the disk, and background work.
-    fn run_passes(&mut self, mut budget: Budget) -> u64 {
+    fn run_passes(&mut self, budget: &mut Budget) -> u64 {
         let mut background_ns = 0;
         self.files.take_waited_ns();
         let deferred_count = self.sockets.drained_count();
@@ -393,7 +423,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.now,
                 &mut self.events,
                 &mut self.effects,
-                &mut budget,
+                budget,
                 clock,
             );
             if let Some(began) = began {
@@ -472,6 +502,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         // The receiver wakes this core once the channel has capacity.
         let may_read = !self.channels.is_backed_up();
         !self.events.is_empty()
+            || !self.reports.is_empty()
             || self.sockets.has_work(may_read)
             || self.files.has_work()
             || self.channels.has_work()

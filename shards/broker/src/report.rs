@@ -31,7 +31,7 @@ pub use crate::timing::slow::{
 };
 pub use coordinator::log::EventKind as GroupEventKind;
 
-/// The most entries in one slice.
+/// The most entries in one slice, which is one step of a turn (`budget.rs`).
 pub const SLICE_COUNT: usize = 256;
 /// The most quota entities in all slices together.
 const QUOTAS_COUNT_MAX: usize = 4096;

@@ -181,6 +181,27 @@ fn check_against_first_come(run: &Run) -> Outcome {
 }
 
 #[test]
+fn concurrent_reports_share_the_budget_of_each_turn() {
+    let [mut core, _] = two_loops();
+    let (sender, done) = std::sync::mpsc::channel();
+    for number in 0..20 {
+        let sender = sender.clone();
+        let on_report = Box::new(move |_| sender.send(number).unwrap());
+        let request = ReportRequest::Partitions(Vec::new());
+        core.inbox.put(Command::Report(PendingReport { request, on_report }));
+    }
+    let mut numbers = Vec::new();
+    while numbers.len() < 20 {
+        let wait = core.step();
+        let of_turn = Vec::from_iter(done.try_iter());
+        assert!((2..=4).contains(&of_turn.len()), "{of_turn:?}");
+        numbers.extend(of_turn);
+        assert!(numbers.len() == 20 || matches!(wait, Some(Wait::No)));
+    }
+    assert!(numbers.is_sorted());
+}
+
+#[test]
 fn no_kind_of_client_gets_less_than_half_of_its_first_come_share() {
     for (index, one) in FLOODS.into_iter().enumerate() {
         for other in FLOODS.into_iter().skip(index + 1).chain([Kind::Follower]) {

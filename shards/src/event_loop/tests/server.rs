@@ -12,6 +12,7 @@ use broker::messages::event::Event;
 use broker::messages::ids::{ConnId, CoreId, Issuer, PartitionKey, Requester, RequesterKind, Token};
 use broker::messages::mesh::Mesh;
 use broker::messages::partition::PartitionRequest;
+use broker::report::{Report, ReportRequest};
 use bytes::{Bytes, BytesMut};
 use protocol::{Map, Mono, Now, PartitionIndex, Uuid};
 use storage::{Disk, FileHandle, FileRef, OpenMode};
@@ -31,6 +32,8 @@ pub struct Server {
     /// The last request that each connection of the other shard has sent here.
     guests: Map<ConnId, u32>,
 }
+
+const REPORT_NS: u64 = 100_000;
 
 struct Connection {
     client: usize,
@@ -146,6 +149,12 @@ impl Machine for Server {
     fn tick(&mut self, _: Now, _: &mut Effects) {}
 
     fn finish(&mut self, _: Now, _: &mut Effects) {}
+
+    fn report(&self, request: &ReportRequest) -> Option<Report> {
+        let ReportRequest::Partitions(_) = request else { return None };
+        self.host.borrow_mut().now.0 += REPORT_NS;
+        Some(Report::Partitions(Vec::new()))
+    }
 
     fn deadline(&self) -> Mono {
         Mono::NEVER
