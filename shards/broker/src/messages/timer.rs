@@ -21,7 +21,7 @@ const PASSED_COUNT_MAX: usize = 256;
 pub enum Timer {
     /// Starts a periodic task.
     Maintenance(MaintenanceTask),
-    /// Continues the running tasks with their next slice of partitions.
+    /// Takes the next step of the running tasks.
     MaintenanceSlice,
     /// Resumes a throttled compaction.
     Clean(PartitionKey),
@@ -41,7 +41,7 @@ pub enum Timer {
     RetryFileWork,
     /// Frees the old chunks of the cache of recent writes (`partitions/partition/tail.rs`).
     TailExpiry,
-    /// Removes deleted files after their delay.
+    /// Removes the files of one deletion after their delay.
     Removal,
     /// Expires `acks=all` produces that wait for the ISR.
     ProduceTimeout(PartitionKey),

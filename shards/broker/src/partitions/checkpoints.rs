@@ -86,7 +86,8 @@ impl CheckpointTable {
 struct Files {
     /// Empty while a job has it.
     table: CheckpointTable,
-    /// The newest entry of each partition that arrived during a write, which may hang.
+    /// The newest entry of each partition that arrived during a write, which may hang. They may be those of a
+    /// whole round, so the next job merges them.
     waiting: BTreeMap<(Arc<str>, PartitionIndex), CheckpointEntry>,
     dirty: bool,
     writing: bool,
@@ -196,7 +197,7 @@ impl Dirs {
         if files.failed || files.closed {
             notify_waiters(node, std::mem::take(&mut files.waiters), false);
         }
-        if files.writing {
+        if files.writing || !files.waiting.is_empty() {
             files
                 .waiting
                 .extend(entries.rows.into_iter().map(|it| ((Arc::clone(&it.topic), it.partition), it)));
@@ -234,12 +235,14 @@ impl Dirs {
         files.dirty = false;
         files.waiters_in_flight = std::mem::take(&mut files.waiters);
         let is_awaited = !files.waiters_in_flight.is_empty();
-        let table = std::mem::take(&mut files.table);
+        let mut table = std::mem::take(&mut files.table);
+        let waiting = std::mem::take(&mut files.waiting);
         let path = self.identity.dirs[usize::from(dir)].path.clone();
         let unsynced = std::mem::take(&mut files.unsynced);
         // A request that arrives later waits for this write too, before its own can begin.
         let queue = if marker.is_some() { JobQueue::File } else { JobQueue::AwaitedFile(None) };
         effects.dir_job(queue, Some(dir), move |disk| {
+            table.merge(waiting.into_values());
             let write = || -> io::Result<()> {
                 if let Some(epoch) = marker {
                     return dir::write_clean_shutdown(disk, &path, epoch.0);
@@ -284,7 +287,7 @@ impl Dirs {
         }
         notify_waiters(node, std::mem::take(&mut files.waiters_in_flight), result.is_ok());
         files.table = table;
-        files.dirty |= files.table.merge(std::mem::take(&mut files.waiting).into_values());
+        files.dirty |= !files.waiting.is_empty();
         match result {
             Ok(is_marked) => {
                 files.failing = false;

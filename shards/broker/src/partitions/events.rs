@@ -159,7 +159,11 @@ impl Partitions {
             Timer::DeleteRecordsTimeout(key) => leading::settle_leader(table, cx.now, cx.node, key),
             Timer::EarlyRequestTimeout(key) => early::expire(table, cx.now, cx.node, key),
             Timer::RetryVerification => path.transactions.retry_verifications(cx.now, cx.node),
-            Timer::TailExpiry => path.tail.expire(cx.now.mono),
+            Timer::TailExpiry => {
+                if path.tail.expire(cx.now.mono) {
+                    cx.node.steps.push_back(timer);
+                }
+            }
             Timer::RemoteRead(token) => tasks.remote_reads.on_timer(cx, table, path, token),
             Timer::Maintenance(round) => tasks.on_round_timer(cx, table, round),
             Timer::MaintenanceSlice => tasks.continue_rounds(cx, table),
@@ -170,7 +174,7 @@ impl Partitions {
             Timer::Unwritable(key) => tasks.unwritable.on_timer(cx, table, key),
             Timer::Probe(dir) => tasks.unwritable.probe(cx, table, dir),
             Timer::SlowReplicas => tasks.slow.on_timer(cx, table),
-            Timer::RetryFileWork => tasks.retry_file_work(cx, table),
+            Timer::RetryFileWork => tasks.on_retry_timer(cx, table),
             Timer::Removal => tasks.remover.remove_due(cx, table, |table, node, key, dir| {
                 lifecycle.release_deleted(table, node, key, dir)
             }),

@@ -2,6 +2,7 @@
 
 mod acls;
 mod administration;
+mod background_steps;
 mod bounds;
 mod cluster;
 mod cold;

@@ -173,17 +173,21 @@ impl Tail {
         Some(now.after_ms(EXPIRY_AGE_MS))
     }
 
-    /// Frees the old chunks that no response holds.
-    pub fn expire(&mut self, now: Mono) {
-        self.has_timer = false;
-        while self.has_chunk_of_age(now, EXPIRY_AGE_MS) {
+    /// Frees the oldest chunk, if it is old and no response holds it. That is one step, since a chunk has
+    /// thousands of entries. Returns whether another step is due.
+    pub fn expire(&mut self, now: Mono) -> bool {
+        if self.has_chunk_of_age(now, EXPIRY_AGE_MS) {
             self.evict_oldest();
         }
         self.evicted.retain_mut(|chunk| !chunk.try_reclaim(self.chunk_size));
         let entries_max = self.chunks.len() * self.chunk_entries_max;
         self.spare.truncate(entries_max - self.entries.len());
-        self.spare.shrink_to(entries_max);
-        self.entries.shrink_to(entries_max);
+        self.has_timer = self.has_chunk_of_age(now, EXPIRY_AGE_MS);
+        if !self.has_timer {
+            self.spare.shrink_to(entries_max);
+            self.entries.shrink_to(entries_max);
+        }
+        self.has_timer
     }
 
     pub fn counts(&self) -> TailCounts {

@@ -28,6 +28,7 @@ use super::table::notice::Notice;
 use super::table::operation::Retry;
 use crate::messages::ids::PartitionKey;
 use crate::messages::job::JobQueue;
+use crate::messages::timer::Timer;
 use crate::node::Identity;
 use crate::node::Node;
 use cleaner::Cleaner;
@@ -45,6 +46,8 @@ use unwritable::Unwritable;
 
 pub(super) struct Tasks {
     schedule: Schedule,
+    /// So many of the first of `Table::retries` wait for a step.
+    due_retries_count: usize,
     pub cleaner: Cleaner,
     pub idle: Idle,
     pub moves: Moves,
@@ -61,6 +64,7 @@ impl Tasks {
     pub fn new(identity: &Identity) -> Self {
         Self {
             schedule: Schedule::new(identity),
+            due_retries_count: 0,
             cleaner: Cleaner::default(),
             idle: Idle::default(),
             moves: Moves::default(),
@@ -74,10 +78,28 @@ impl Tasks {
         }
     }
 
+    /// Retries the file work that is due in steps: on a full disk every partition may have some.
+    pub fn on_retry_timer(&mut self, cx: &mut Cx<'_>, table: &mut Table) {
+        if table.retry_at.take_if(|at| *at <= cx.now.mono).is_some() {
+            self.due_retries_count = table.retries.len();
+        }
+        self.retry_first(cx, table, self.due_retries_count.min(cx.node.identity.slices.step_count));
+        if self.due_retries_count > 0 {
+            cx.node.steps.push_back(Timer::RetryFileWork);
+        }
+    }
+
     /// Retries all file work that failed for lack of a resource.
     pub fn retry_file_work(&mut self, cx: &mut Cx<'_>, table: &mut Table) {
         table.retry_at = None;
-        for (key, what) in std::mem::take(&mut table.retries) {
+        self.due_retries_count = table.retries.len();
+        self.retry_first(cx, table, self.due_retries_count);
+    }
+
+    fn retry_first(&mut self, cx: &mut Cx<'_>, table: &mut Table, count: usize) {
+        self.due_retries_count -= count;
+        // Some may have been cancelled since they became due.
+        for (key, what) in Vec::from_iter(table.retries.drain(..count.min(table.retries.len()))) {
             match what {
                 // Newer work may have superseded this work.
                 Retry::Work(work) => match table.get(key) {

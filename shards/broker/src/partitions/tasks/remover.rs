@@ -1,6 +1,7 @@
 //! The delayed removal of the files that retention, the cleaner, repairs, moves and topic deletion have
 //! renamed. It draws on the disk's budget, and retries a failed removal.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use protocol::{Map, Mono, Now};
@@ -30,11 +31,19 @@ const REMOVAL_BYTES: u64 = 256 << 10;
 
 #[derive(Default)]
 pub struct Remover {
-    pending: Vec<(Mono, Removal)>,
+    /// By due time and number. Each has its own [`Timer::Removal`], so it is one step.
+    pending: BTreeMap<(Mono, u64), (Removal, Wait)>,
+    next_number: u64,
     /// What the jobs in flight remove, and whether it has failed before.
     in_flight: Map<Token, (Removal, bool)>,
-    /// Removals that wait for the disk's budget or for a retry, and whether each has failed before.
-    delayed: Vec<(Mono, Removal, bool)>,
+}
+
+/// What a removal waits for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Wait {
+    Delay,
+    DiskBudget,
+    Retry,
 }
 
 impl Removal {
@@ -56,13 +65,7 @@ impl Removal {
 
 impl Remover {
     pub fn remove_later(&mut self, now: Now, node: &mut Node, delay_ms: i64, removal: Removal) {
-        let at = now.mono.after_ms(delay_ms);
-        self.pending.push((at, removal));
-        node.timers.insert(at, Timer::Removal);
-    }
-
-    fn take_due(&mut self, now: Mono) -> Vec<Removal> {
-        self.pending.extract_if(.., |(at, _)| *at <= now).map(|(_, removal)| removal).collect()
+        self.schedule(node, now.mono.after_ms(delay_ms), removal, Wait::Delay);
     }
 
     fn remove(&mut self, cx: &mut Cx<'_>, table: &mut Table, removal: Removal) {
@@ -73,13 +76,14 @@ impl Remover {
             Background::Other,
             count * REMOVAL_BYTES,
         ) {
-            at if at > cx.now.mono => self.delay(cx.node, at, removal, false),
+            at if at > cx.now.mono => self.schedule(cx.node, at, removal, Wait::DiskBudget),
             _ => self.start_job(cx, table, removal, false),
         }
     }
 
-    fn delay(&mut self, node: &mut Node, at: Mono, removal: Removal, is_retry: bool) {
-        self.delayed.push((at, removal, is_retry));
+    fn schedule(&mut self, node: &mut Node, at: Mono, removal: Removal, wait: Wait) {
+        self.pending.insert((at, self.next_number), (removal, wait));
+        self.next_number += 1;
         node.timers.insert(at, Timer::Removal);
     }
 
@@ -125,39 +129,36 @@ impl Remover {
                 || vec![("dir", removal.path().display().to_string()), failure.field()],
             );
         }
-        self.delay(cx.node, cx.now.mono.after_ms(FAILURE_BACKOFF_MS), removal, true);
+        self.schedule(cx.node, cx.now.mono.after_ms(FAILURE_BACKOFF_MS), removal, Wait::Retry);
     }
 
-    /// Starts the removals that are due. `release` decides whether a deleted partition's directory may go.
+    /// Starts the first due removal. `release` decides whether a deleted partition's directory may go.
     pub fn remove_due(
         &mut self,
         cx: &mut Cx<'_>,
         table: &mut Table,
-        mut release: impl FnMut(&Table, &Node, PartitionKey, &PathBuf) -> bool,
+        release: impl FnOnce(&Table, &Node, PartitionKey, &PathBuf) -> bool,
     ) {
-        for (_, removal, is_retry) in
-            Vec::from_iter(self.delayed.extract_if(.., |(at, ..)| *at <= cx.now.mono))
-        {
-            self.start_job(cx, table, removal, is_retry);
+        let Some(first) = self.pending.first_entry().filter(|it| it.key().0 <= cx.now.mono) else { return };
+        let (removal, wait) = first.remove();
+        if wait != Wait::Delay {
+            return self.start_job(cx, table, removal, wait == Wait::Retry);
         }
-        for removal in self.take_due(cx.now.mono) {
-            match removal {
-                Removal::Deleted(key, ref path) if !release(table, cx.node, key, path) => {
-                    self.remove_later(cx.now, cx.node, REMOVAL_RETRY_MS, removal);
-                }
-                Removal::Deleted(key, path) if table.awaits_remote_deletion(cx.node, key) => {
-                    let message =
-                        "keeping an emptied -delete directory until its remote segments are deleted";
-                    let fields = || vec![("dir", path.display().to_string())];
-                    cx.node.log_limiter.log(cx.now.mono, cx.effects, Level::Info, message, fields);
-                    self.remove(cx, table, Removal::Contents(key, path.clone()));
-                    self.remove_later(cx.now, cx.node, REMOVAL_RETRY_MS, Removal::Marker(key, path));
-                }
-                Removal::Marker(key, _) if table.awaits_remote_deletion(cx.node, key) => {
-                    self.remove_later(cx.now, cx.node, MARKER_RETRY_MS, removal);
-                }
-                _ => self.remove(cx, table, removal),
+        match removal {
+            Removal::Deleted(key, ref path) if !release(table, cx.node, key, path) => {
+                self.remove_later(cx.now, cx.node, REMOVAL_RETRY_MS, removal);
             }
+            Removal::Deleted(key, path) if table.awaits_remote_deletion(cx.node, key) => {
+                let message = "keeping an emptied -delete directory until its remote segments are deleted";
+                let fields = || vec![("dir", path.display().to_string())];
+                cx.node.log_limiter.log(cx.now.mono, cx.effects, Level::Info, message, fields);
+                self.remove(cx, table, Removal::Contents(key, path.clone()));
+                self.remove_later(cx.now, cx.node, REMOVAL_RETRY_MS, Removal::Marker(key, path));
+            }
+            Removal::Marker(key, _) if table.awaits_remote_deletion(cx.node, key) => {
+                self.remove_later(cx.now, cx.node, MARKER_RETRY_MS, removal);
+            }
+            _ => self.remove(cx, table, removal),
         }
     }
 }

@@ -1,10 +1,13 @@
 //! The periodic tasks: checkpoints, `flush.ms`, retention, compaction, scrubbing, producer and ISR
 //! expiration. A timer begins a *round* of one of them, which visits partitions.
 //!
-//! A round walks partitions in slices, a millisecond apart, and where it can only those that have changed:
-//! ten thousand of them must not stall a shard, and must cost no CPU while they are idle.
+//! A round walks partitions in steps (`budget.rs`), and where it can only those that have changed: ten
+//! thousand of them must not stall a shard, and must cost no CPU while they are idle. Rounds take turns.
 
-use protocol::Now;
+use std::cmp::Reverse;
+use std::collections::{BinaryHeap, VecDeque};
+
+use protocol::{Now, ProducerId};
 use storage::producers::table::ProducerTable;
 use storage::work::Work;
 
@@ -28,19 +31,45 @@ const CLEAN_CHECK_MS_MIN: i64 = 100;
 /// The bounds of the interval between scrubber rounds, which is also the delay after a start.
 const SCRUB_CHECK_MS_MIN: i64 = 100;
 const SCRUB_CHECK_MS_MAX: i64 = 300_000;
-/// The partitions in one slice, and the pause between slices.
-const SLICE_COUNT: usize = 128;
-const SLICE_MS: i64 = 1;
-/// In a checkpoint slice of more partitions, a log keeps a few index entries in memory until it has more or
+/// In a checkpoint round of more partitions, a log keeps a few index entries in memory until it has more or
 /// is idle. Each write costs a job and six system calls, and recovery rebuilds these indexes anyway.
 const SMALL_INDEX_WRITES_MAX: usize = 16;
 
 pub(super) struct Schedule {
     intervals: Intervals,
-    /// The rounds in progress, each with its remaining partitions.
-    rounds: Vec<(MaintenanceTask, Vec<PartitionKey>)>,
+    /// The rounds in progress. The first takes the next step.
+    rounds: VecDeque<Round>,
+    /// [`Timer::MaintenanceSlice`] is among the node's steps.
+    is_queued: bool,
     /// Whether [`MaintenanceTask::IsrExpiration`] has begun.
     has_followers: bool,
+}
+
+struct Round {
+    task: MaintenanceTask,
+    /// The remaining partitions. The lowest goes first, and a heap spreads the cost of that over the steps.
+    keys: BinaryHeap<Reverse<PartitionKey>>,
+    partitions_count: usize,
+    /// Where the expiration of the first partition's producers continues.
+    producers_from: ProducerId,
+}
+
+impl Round {
+    fn take(&mut self, count: usize) -> impl Iterator<Item = PartitionKey> {
+        std::iter::from_fn(|| self.keys.pop()).take(count).map(|Reverse(key)| key)
+    }
+
+    /// Visits `count` chunks of producers. Most partitions have one.
+    fn expire_producers(&mut self, table: &mut Table, now: Now, count: usize) {
+        for _ in 0..count {
+            let Some(&Reverse(key)) = self.keys.peek() else { return };
+            let next = table.get(key).and_then(|it| it.log.expire_producers(now, self.producers_from));
+            self.producers_from = next.unwrap_or(ProducerTable::START);
+            if next.is_none() {
+                self.keys.pop();
+            }
+        }
+    }
 }
 
 /// The task intervals from the broker config.
@@ -68,7 +97,13 @@ impl Schedule {
             expiry_ms: i64::from(fixed.producer_id_expiration_check_interval_ms).max(1),
             initial_ms: fixed.log_initial_task_delay_ms.max(0),
         };
-        Self { intervals, rounds: Vec::new(), has_followers: false }
+        Self { intervals, rounds: VecDeque::new(), is_queued: false, has_followers: false }
+    }
+
+    fn maybe_queue_step(&mut self, node: &mut Node) {
+        if !self.rounds.is_empty() && !std::mem::replace(&mut self.is_queued, true) {
+            node.steps.push_back(Timer::MaintenanceSlice);
+        }
     }
 
     fn period_ms(&self, node: &Node, round: MaintenanceTask) -> i64 {
@@ -129,16 +164,16 @@ impl Tasks {
     /// Checks all followers after a broker change, so that no request waits for a fenced broker.
     pub fn restart_lag_checks(&mut self, cx: &mut Cx<'_>, table: &mut Table) {
         if self.schedule.has_followers && !table.are_closing() {
-            self.schedule.rounds.retain(|(round, _)| *round != MaintenanceTask::IsrExpiration);
+            self.schedule.rounds.retain(|round| round.task != MaintenanceTask::IsrExpiration);
             self.begin_round(cx, table, MaintenanceTask::IsrExpiration);
         }
     }
 
     pub fn begin_round(&mut self, cx: &mut Cx<'_>, table: &mut Table, round: MaintenanceTask) {
-        if self.schedule.rounds.iter().any(|(in_flight, _)| *in_flight == round) {
+        if self.schedule.rounds.iter().any(|in_flight| in_flight.task == round) {
             return;
         }
-        let mut keys = match round {
+        let keys = match round {
             MaintenanceTask::Checkpoint => {
                 free_space::measure(cx, table);
                 touch_checkpoints(table, cx.node);
@@ -161,65 +196,59 @@ impl Tasks {
             }
         }
         if !keys.is_empty() {
-            // Slices are taken from the end, so the lowest keys go first.
-            keys.sort_unstable_by(|a, b| b.cmp(a));
-            self.schedule.rounds.push((round, keys));
-            self.continue_rounds(cx, table);
+            self.schedule.rounds.push_back(Round {
+                task: round,
+                partitions_count: keys.len(),
+                keys: keys.into_iter().map(Reverse).collect(),
+                producers_from: ProducerTable::START,
+            });
+            self.schedule.maybe_queue_step(cx.node);
         }
     }
 
-    /// Does the next part of every round.
+    /// Takes one step of the next round.
     pub fn continue_rounds(&mut self, cx: &mut Cx<'_>, table: &mut Table) {
-        let mut rounds = std::mem::take(&mut self.schedule.rounds);
-        for (round, keys) in &mut rounds {
-            let part = keys.split_off(keys.len().saturating_sub(SLICE_COUNT));
-            match round {
-                MaintenanceTask::Checkpoint => self.checkpoint(cx, table, &part),
-                MaintenanceTask::Sync => part.iter().for_each(|key| sync_if_due(cx, table, *key)),
-                MaintenanceTask::Retention => {
-                    part.iter().for_each(|key| self.apply_retention(cx, table, *key))
+        self.schedule.is_queued = false;
+        let Some(mut round) = self.schedule.rounds.pop_front() else { return };
+        let count = cx.node.identity.slices.step_count;
+        match round.task {
+            MaintenanceTask::Checkpoint => self.checkpoint(cx, table, &mut round, count),
+            MaintenanceTask::Sync => round.take(count).for_each(|key| sync_if_due(cx, table, key)),
+            MaintenanceTask::Retention => {
+                round.take(count).for_each(|key| self.apply_retention(cx, table, key))
+            }
+            MaintenanceTask::Clean => {
+                for key in round.take(count).filter(|key| !self.moves.is_moving(*key)) {
+                    self.cleaner.visit(cx, table, key);
                 }
-                MaintenanceTask::Clean => {
-                    for key in part.iter().filter(|key| !self.moves.is_moving(**key)) {
-                        self.cleaner.visit(cx, table, *key);
-                    }
-                }
-                MaintenanceTask::Scrub => {
-                    part.iter().for_each(|key| self.scrubber.visit(table, cx.now, cx.node, *key))
-                }
-                MaintenanceTask::IsrExpiration => {
-                    part.iter().for_each(|key| leading::check_lag(table, cx.now, cx.node, *key))
-                }
-                MaintenanceTask::ProducerExpiration => part.iter().for_each(|key| {
-                    if let Some(partition) = table.get(*key) {
-                        let now = cx.node.identity.shared.retention_hold.apply(cx.now);
-                        let mut from = ProducerTable::START;
-                        while let Some(next) = partition.log.expire_producers(now, from) {
-                            from = next;
-                        }
-                    }
-                }),
+            }
+            MaintenanceTask::Scrub => {
+                round.take(count).for_each(|key| self.scrubber.visit(table, cx.now, cx.node, key))
+            }
+            MaintenanceTask::IsrExpiration => {
+                round.take(count).for_each(|key| leading::check_lag(table, cx.now, cx.node, key))
+            }
+            MaintenanceTask::ProducerExpiration => {
+                round.expire_producers(table, cx.node.identity.shared.retention_hold.apply(cx.now), count)
             }
         }
-        let all_evaluated =
-            rounds.iter().any(|(round, keys)| *round == MaintenanceTask::Clean && keys.is_empty());
-        rounds.retain(|(_, keys)| !keys.is_empty());
-        if !rounds.is_empty() {
-            cx.node.timers.insert(cx.now.mono.after_ms(SLICE_MS), Timer::MaintenanceSlice);
-        }
-        self.schedule.rounds = rounds;
         self.idle.settle(cx, table);
-        if all_evaluated {
+        if !round.keys.is_empty() {
+            self.schedule.rounds.push_back(round);
+        } else if round.task == MaintenanceTask::Clean {
             self.cleaner.end_round(cx.node);
         }
+        self.schedule.maybe_queue_step(cx.node);
     }
 
     /// Sends the checkpoint entries of changed partitions to the owners of their log dirs.
-    fn checkpoint(&mut self, cx: &mut Cx<'_>, table: &mut Table, part: &[PartitionKey]) {
-        missing_files::check_open_files(table, part, cx.effects);
+    fn checkpoint(&mut self, cx: &mut Cx<'_>, table: &mut Table, round: &mut Round, count: usize) {
+        let part = Vec::from_iter(round.take(count));
+        let is_large = round.partitions_count > SMALL_INDEX_WRITES_MAX;
+        missing_files::check_open_files(table, &part, cx.effects);
         let mut by_dir: Vec<Option<CheckpointEntries>> =
             (0..table.identity.dirs.len()).map(|_| None).collect();
-        for key in part {
+        for key in &part {
             let is_awake = self.idle.visit(table, cx.now, *key);
             let Some(partition) = table.entries.get_mut(key).and_then(Entry::open) else { continue };
             // Entries for a stuck shard would pile up in its channel.
@@ -233,8 +262,7 @@ impl Tasks {
                 let entries = &mut by_dir[usize::from(partition.dir)];
                 entries.get_or_insert_with(|| CheckpointEntries::of(partition.dir)).open(partition);
             }
-            let defers_index_write =
-                is_awake && part.len() > SMALL_INDEX_WRITES_MAX && partition.log.has_few_buffered_entries();
+            let defers_index_write = is_awake && is_large && partition.log.has_few_buffered_entries();
             if partition.role != Role::Offline
                 && !defers_index_write
                 && let Some(write) = partition.log.gathered_sidecars()

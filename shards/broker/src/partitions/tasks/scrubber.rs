@@ -114,7 +114,7 @@ impl Scrubber {
         let Some(partition) = ready(&mut table.entries, key) else {
             // The next round queues the log again.
             self.queue.pop_first();
-            return cx.node.timers.insert(cx.now.mono.after_ms(1), Timer::Scrub);
+            return cx.node.steps.push_back(Timer::Scrub);
         };
         let dir = partition.log.dir().to_owned();
         let Some(state) = self.logs.get_mut(&key) else {

@@ -100,7 +100,10 @@ fn tail_serves_10_000_busy_partitions_within_its_bound() {
             assert!(tail.counts().size <= BOUND);
         }
     }
-    tail.expire(NOW.after_ms(EXPIRY_AGE_MS));
+    let chunks_count = tail.chunks.len();
+    assert!(tail.expire(NOW.after_ms(EXPIRY_AGE_MS)));
+    assert_eq!(tail.chunks.len(), chunks_count - 1, "a step frees one chunk");
+    while tail.expire(NOW.after_ms(EXPIRY_AGE_MS)) {}
     assert_eq!((tail.counts().size, tail.entries.capacity(), tail.spare.capacity()), (0, 0, 0));
     assert_eq!(tail.next_expiry(NOW), None);
 }
@@ -111,11 +114,11 @@ fn unsent_responses_count_against_the_bound_of_the_tail() {
     let mut log = Model::new();
     let unsent = Vec::from_iter((0..2_000).filter_map(|_| log.round_trip(&mut tail, 8192)));
     let held = unsent.len() as u64 * 8192;
-    tail.expire(NOW.after_ms(EXPIRY_AGE_MS));
+    while tail.expire(NOW.after_ms(EXPIRY_AGE_MS)) {}
     assert!(BOUND / 2 < held && (held..=BOUND).contains(&tail.counts().size), "{held} bytes");
     assert!(log.round_trip(&mut tail, 100).is_none());
     drop(unsent);
     assert!(log.round_trip(&mut tail, 100).is_some());
-    tail.expire(NOW.after_ms(EXPIRY_AGE_MS));
+    while tail.expire(NOW.after_ms(EXPIRY_AGE_MS)) {}
     assert_eq!(tail.counts().size, 0);
 }
