@@ -38,6 +38,9 @@ pub const EVICTION_MS: i64 = 120_000;
 /// The memory budget of a shard's sessions: 80,000 partitions of as many topics, or 140,000 of a few.
 pub const SESSIONS_SIZE_MAX: usize = 24 << 20;
 
+/// How long a search that has found nothing to evict stands for later ones. A session may shrink meanwhile.
+const NO_VICTIM_MS: i64 = 100;
+
 /// The sessions that a core holds.
 pub struct SessionCache {
     sessions: Map<i32, FetchSession>,
@@ -52,6 +55,8 @@ pub struct SessionCache {
     cores: u16,
     core_bits: u32,
     rng: Rng,
+    /// What the last search for a victim has found, until a session leaves.
+    no_victim: Option<NoVictim>,
     /// The count of evicted sessions, for the metric.
     pub evictions: u64,
     /// The count of fetches above `max.partitions.per.fetch.session`, for the metric.
@@ -61,6 +66,17 @@ pub struct SessionCache {
     pub idle: IdleCache,
     /// Pending fetches that have lost their session. Its idle partitions cannot wake them, so they complete.
     pub orphaned: Vec<RequestRef>,
+}
+
+/// The cache has no room for such a session. Clients without a session ask again with every fetch, and a
+/// search visits all sessions.
+#[derive(Clone, Copy)]
+struct NoVictim {
+    weight_max: usize,
+    size_min: usize,
+    /// Whether the slots were the limit, and not the memory.
+    is_full: bool,
+    until: Mono,
 }
 
 /// The kind of fetch that a request's session id and epoch select.
@@ -93,6 +109,7 @@ impl SessionCache {
             cores: cores.max(1),
             core_bits,
             rng,
+            no_victim: None,
             evictions: 0,
             limit_excesses: 0,
             expedited_until: Mono(0),
@@ -184,6 +201,7 @@ impl SessionCache {
         session.scope = None;
         session.make_all_awake();
         self.remove_released(id);
+        self.no_victim = None;
         self.node_count.fetch_sub(1, Relaxed);
         self.sessions.remove(&id)
     }
@@ -292,15 +310,26 @@ impl SessionCache {
         if self.capacity == 0 || size > SESSIONS_SIZE_MAX {
             return None;
         }
+        let has_free_slot = self.node_count.load(Relaxed) < self.node_capacity;
+        if self.no_victim.is_some_and(|it| {
+            now < it.until && count <= it.weight_max && size >= it.size_min && !(it.is_full && has_free_slot)
+        }) {
+            return None;
+        }
         while self.is_full() || self.size() + size > SESSIONS_SIZE_MAX {
             let (oldest, session) = self.sessions.iter().min_by_key(|(id, s)| (s.used, **id))?;
             let stale = now.since(session.used).as_millis() as i64 > EVICTION_MS;
+            let until = session.used.after_ms(EVICTION_MS).min(now.after_ms(NO_VICTIM_MS));
             let victim = if stale {
                 *oldest
             } else {
                 let (smallest, session) = self.sessions.iter().min_by_key(|(id, s)| (s.weight(), **id))?;
                 // Only a follower may evict active sessions to free memory.
-                if session.weight() >= count || (!self.is_full() && count != usize::MAX) {
+                let is_full = self.is_full();
+                if session.weight() >= count || (!is_full && count != usize::MAX) {
+                    let weight_max = session.weight().max(count);
+                    let size_min = if is_full { 0 } else { size };
+                    self.no_victim = Some(NoVictim { weight_max, size_min, is_full, until });
                     return None;
                 }
                 *smallest
@@ -477,6 +506,22 @@ pub mod tests {
         assert!(cache.create(false, 3, 0, Mono(1)).is_some());
         assert!(cache.create(false, 1, 0, Mono(1).after_ms(EVICTION_MS + 1)).is_some());
         assert_eq!(cache.len(), 1);
+    }
+
+    #[test]
+    fn full_fetch_session_cache_repeats_its_search_only_after_a_while() {
+        let mut cache = SessionCache::new(1, Arc::default(), 0, 1, Rng::new(1));
+        let (id, session) = cache.create(false, 2, 0, Mono(0)).expect("the cache has capacity");
+        session.update_partitions(topic("a"), (0..2).map(|partition| (partition, WANTED)));
+        assert!(cache.create(false, 2, 0, Mono(0)).is_none());
+        // A search would find that this session is smaller now.
+        cache.get(id).expect("it is cached").forget(&topic("a"), 0..1);
+        assert!(cache.create(false, 2, 0, Mono(1)).is_none());
+        let later = Mono(0).after_ms(NO_VICTIM_MS);
+        let (id, _) = cache.create(false, 2, 0, later).expect("the smaller session is evicted");
+        assert!(cache.create(false, 0, 0, later).is_none());
+        cache.remove(id);
+        assert!(cache.create(false, 0, 0, later).is_some(), "a free slot is used at once");
     }
 
     #[test]
