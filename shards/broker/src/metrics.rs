@@ -191,6 +191,8 @@ pub struct RejectedCounts {
     pub share_state_requests: u64,
     /// ListGroups and ListTransactions queries, one per coordinator.
     pub listings: u64,
+    /// Requests that would have waited for a busy coordinator.
+    pub coordinator_requests: u64,
     /// Automatic topic creations.
     pub topic_creations: u64,
     /// Fetches that completed early because there was no memory budget to wait.
@@ -227,6 +229,16 @@ pub struct DeferredCounts {
     pub responses: u64,
     /// Requests for which a job borrowed the coordinator.
     pub loans: u64,
+    /// Timers and other events for which a job borrowed the coordinator.
+    pub event_loans: u64,
+    /// Slices of the outputs of such jobs.
+    pub output_slices: u64,
+    /// Requests that waited for their coordinator.
+    pub queued_requests: u64,
+    /// Slices of bursts of messages.
+    pub message_slices: u64,
+    /// Slices of the share-partitions of a wide ShareFetch.
+    pub share_slices: u64,
 }
 
 impl std::ops::AddAssign for DeferredCounts {
@@ -242,6 +254,11 @@ impl std::ops::AddAssign for DeferredCounts {
         self.request_slices += other.request_slices;
         self.responses += other.responses;
         self.loans += other.loans;
+        self.event_loans += other.event_loans;
+        self.output_slices += other.output_slices;
+        self.queued_requests += other.queued_requests;
+        self.message_slices += other.message_slices;
+        self.share_slices += other.share_slices;
     }
 }
 

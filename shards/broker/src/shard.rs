@@ -206,6 +206,7 @@ impl Shard {
             JobResult::ReadOnly(request, ..) | JobResult::CommitChecked(request, _) => *request,
             JobResult::Planned(request, _) | JobResult::Encoded(request, _) => *request,
             JobResult::ForwardChecked(request, _) | JobResult::NewSession(request, _) => *request,
+            JobResult::AuthorizedBody(request, _) => *request,
             JobResult::TelemetrySubscribed(found) => found.request,
             JobResult::TelemetryPushed(pushed) => pushed.request,
             _ => return None,
@@ -247,9 +248,13 @@ impl Shard {
                 self.wake(now, request, Wake::ForwardChecked(is_valid), effects);
             }
             JobResult::CommitChecked(request, result) => {
-                let (checked, decisions) = result.map(|result| *result).unzip();
-                self.node.audit.add(decisions.unwrap_or_default());
-                self.wake(now, request, Wake::CommitChecked(checked.map(Box::new)), effects);
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.on_checked(&mut turn, request, result.map(|result| *result));
+            }
+            JobResult::AuthorizedBody(request, result) => {
+                let (body, decisions) = *result;
+                self.node.audit.add(decisions);
+                self.wake(now, request, Wake::Body(body), effects);
             }
             JobResult::GroupsDecoded(request, groups) => {
                 self.wake(now, request, Wake::Groups(groups), effects)

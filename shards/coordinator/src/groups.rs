@@ -218,7 +218,10 @@ impl Groups {
             }
         };
         // A classic JoinGroup converts an empty streams group.
-        let rejects_classic = match self.group(&name) {
+        let held = self.held.get(&*name);
+        let was_held = held.is_some();
+        let needs_resume = held.is_some_and(|held| held.needs_resume);
+        let rejects_classic = match held.and_then(|held| held.group.as_ref()) {
             Some(Group::Share(_)) => true,
             Some(Group::Streams(group)) => !matches!(request, Request::Join(_)) || !group.is_empty(),
             _ => false,
@@ -227,12 +230,11 @@ impl Groups {
             out.push(Output::Response(request_id, rejection));
             return;
         }
-        let was_held = self.held.contains_key(&*name);
         let first_write = WriteId(self.written.0 + 1);
         let reads_committed = request.reads_committed();
         // Resuming a loaded group may write records. A read of committed state skips this step, so that it
         // cannot fail with that write.
-        if !reads_committed {
+        if needs_resume && !reads_committed {
             self.wake(world, &name, out);
         }
         // A classic JoinGroup converts an empty KIP-848 group.
@@ -315,9 +317,25 @@ impl Groups {
         self.rearm(&name);
     }
 
-    /// Everything up to this write is committed.
-    pub fn committed(&mut self, upto: WriteId) {
-        self.uncommitted.commit(upto);
+    /// Like [`Self::request`] for each. A group is written once for static members that restart in a row.
+    pub fn request_all(
+        &mut self,
+        world: &World<'_>,
+        requests: Vec<(RequestId, Client, Request)>,
+        out: &mut Vec<Output>,
+    ) {
+        let mut requests = requests.into_iter().peekable();
+        loop {
+            classic::restart_members(self, world, &mut requests, out);
+            let Some((request_id, client, request)) = requests.next() else { return };
+            self.request(world, request_id, &client, request, out);
+        }
+    }
+
+    /// Everything up to this write is committed. Frees the previous state of `freed_count_max` records at
+    /// most, and returns the rest.
+    pub fn committed(&mut self, upto: WriteId, freed_count_max: usize) -> Option<impl Send + use<>> {
+        Some(self.uncommitted.commit(upto, freed_count_max)).filter(|rest| !rest.is_empty())
     }
 
     /// Rolls back this write and all later ones. The host rejects the responses that wait for them.
@@ -420,10 +438,9 @@ impl Groups {
     /// Handles the timers of only one group, so that a rejected write cannot fail another group's responses.
     /// If no group is due, runs a slice of maintenance. [`Groups::deadline`] shows whether more is due.
     pub fn tick(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
-        let due = self.due.first().filter(|(at, _)| *at <= world.now.mono);
-        let Some((_, name)) = due.cloned() else {
+        let Some(name) = self.first_due(world.now.mono).cloned() else {
             if self.maintenance.deadline() <= world.now.mono {
-                self.run_maintenance(world, out);
+                self.run_maintenance(world, 0, out);
             }
             return;
         };
@@ -456,6 +473,11 @@ impl Groups {
 impl Groups {
     pub(crate) fn group(&self, name: &str) -> Option<&Group> {
         self.held.get(name)?.group.as_ref()
+    }
+
+    /// The group whose timer has expired first.
+    pub(crate) fn first_due(&self, now: Mono) -> Option<&Arc<str>> {
+        self.due.first().filter(|(at, _)| *at <= now).map(|(_, name)| name)
     }
 
     /// Mutable access to a group, only for state that is not stored in records.

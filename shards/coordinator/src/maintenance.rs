@@ -1,7 +1,8 @@
 //! Maintenance of all groups: starts timers after a load, expires offsets, and removes the offsets of deleted
 //! topics.
 //!
-//! Each task walks the groups in id order, one slice per step, so that it does not delay requests.
+//! Each task walks the groups in id order, one slice per step, so that it does not delay requests. A large
+//! group is a slice of its own, which the host can run in a job.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
@@ -10,7 +11,7 @@ use std::sync::Arc;
 use protocol::group::offset_commit::OffsetCommitValue;
 use protocol::{Mono, Timestamp, Uuid};
 
-use crate::groups::{Group, Groups, World};
+use crate::groups::{Group, GroupEntry, Groups, World};
 use crate::messages::Output;
 use crate::offsets::Retention;
 use crate::topics::Topic;
@@ -50,6 +51,11 @@ impl Maintenance {
         if self.walks.is_empty() { self.expiry.unwrap_or(Mono::NEVER) } else { Mono(0) }
     }
 
+    /// Whether the timers of some loaded groups may not have been started yet.
+    pub fn is_waking(&self) -> bool {
+        matches!(self.walks.front(), Some(Walk { kind: WalkKind::Wake, .. }))
+    }
+
     /// Whether an offset belongs to a deleted topic whose offsets are still being removed.
     #[must_use]
     pub fn is_being_deleted(&self, world: &World<'_>, topic: &str, value: &OffsetCommitValue<'_>) -> bool {
@@ -60,12 +66,27 @@ impl Maintenance {
     }
 }
 
+impl Walk {
+    /// What the visit of a group costs at most; never zero.
+    fn entries_count(&self, world: &World<'_>, held: &GroupEntry) -> usize {
+        let group = held.group.as_ref();
+        let timers_count = group.filter(|_| held.needs_resume).map_or(0, Group::members_count);
+        let deleted_count = match self.kind {
+            WalkKind::Wake => 0,
+            WalkKind::Expire | WalkKind::Forget(_) => {
+                held.offsets.len() + group.map_or(0, |group| group.state_entries_count(world))
+            }
+        };
+        1 + timers_count + deleted_count
+    }
+}
+
 impl Groups {
     /// Schedules maintenance after loading.
     pub(crate) fn start_maintenance(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
         self.maintenance.expiry = Some(world.now.mono.after_ms(world.settings.offsets_check_interval_ms));
         self.maintenance.walks.push_back(Walk { kind: WalkKind::Wake, last: None });
-        self.run_maintenance(world, out);
+        self.run_maintenance(world, 1, out);
     }
 
     /// Schedules the removal of these topics' offsets, and runs one slice at once.
@@ -79,11 +100,29 @@ impl Groups {
                 deleted.entry(topic.name.clone()).or_default().push((topic.id, world.now.wall));
             }
         }
-        self.run_maintenance(world, out);
+        self.run_maintenance(world, 1, out);
     }
 
-    /// Runs one slice.
-    pub(crate) fn run_maintenance(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
+    /// The entries of the first group in the next slice. Any other groups fit in a step.
+    pub(crate) fn maintenance_entries_count(&self, world: &World<'_>) -> usize {
+        let expiry = Walk { kind: WalkKind::Expire, last: None };
+        let walk = self.maintenance.walks.front().unwrap_or(&expiry);
+        self.next_of(walk).map_or(0, |(_, held)| walk.entries_count(world, held))
+    }
+
+    fn next_of(&self, walk: &Walk) -> Option<(&Arc<str>, &GroupEntry)> {
+        let from = walk.last.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
+        self.held.range::<str, _>((from, Bound::Unbounded)).next()
+    }
+
+    /// Runs one slice, of which `spent_count` entries are spent already. Only a slice that has spent nothing
+    /// visits a group that is larger than a step.
+    pub(crate) fn run_maintenance(
+        &mut self,
+        world: &World<'_>,
+        mut spent_count: usize,
+        out: &mut Vec<Output>,
+    ) {
         if self.maintenance.expiry.is_some_and(|at| at <= world.now.mono) {
             self.maintenance.expiry = Some(world.now.mono.after_ms(world.settings.offsets_check_interval_ms));
             if !self.maintenance.walks.iter().any(|walk| matches!(walk.kind, WalkKind::Expire)) {
@@ -91,13 +130,14 @@ impl Groups {
             }
         }
         let Some(mut walk) = self.maintenance.walks.pop_front() else { return };
-        let mut looked_at = 0;
-        while looked_at < world.settings.slices.step_count {
-            let from = walk.last.take().map_or(Bound::Unbounded, Bound::Excluded);
-            let next = self.held.range::<Arc<str>, _>((from, Bound::Unbounded)).next();
-            let Some((name, held)) = next else { return };
+        loop {
+            let Some((name, held)) = self.next_of(&walk) else { return };
+            let count = walk.entries_count(world, held);
+            if spent_count > 0 && spent_count + count > world.settings.slices.step_count {
+                break;
+            }
+            spent_count += count;
             let name = name.clone();
-            looked_at += 1 + held.offsets.len();
             self.wake(world, &name, out);
             match &walk.kind {
                 WalkKind::Wake => {}

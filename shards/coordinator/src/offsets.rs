@@ -107,6 +107,11 @@ impl Offsets {
         self.topics.values().map(BTreeMap::len).sum()
     }
 
+    /// The number of partitions with a pending offset of this producer.
+    pub(crate) fn open_count(&self, producer: ProducerId) -> usize {
+        self.open.count_of(producer)
+    }
+
     /// Applies a record and returns the previous state of its key.
     pub fn apply(
         &mut self,

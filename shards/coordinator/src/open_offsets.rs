@@ -81,6 +81,12 @@ impl OpenOffsets {
         self.by_producer.get(&producer).into_iter().flatten().cloned().collect()
     }
 
+    /// How many partitions a producer's transaction has written.
+    #[must_use]
+    pub fn count_of(&self, producer: ProducerId) -> usize {
+        self.by_producer.get(&producer).map_or(0, BTreeSet::len)
+    }
+
     /// Adds a pending offset for the producer's transaction.
     pub fn insert(
         &mut self,

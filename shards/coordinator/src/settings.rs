@@ -3,6 +3,8 @@
 
 use std::sync::Arc;
 
+use crate::size::PARTITIONS_PER_ENTRY;
+
 /// The values of `group.consumer.migration.policy`.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum Migration {
@@ -58,15 +60,17 @@ pub struct Slices {
     pub step_count: usize,
     /// The most entries, such as topics, partitions or members, that a request may have without a job.
     pub inline_entries_count: usize,
-    /// The largest target assignment that is computed on the shard instead of in a job, measured in
-    /// partitions, members and subscribed topics.
-    pub assignment_size_max: usize,
 }
 
 impl Slices {
     /// A step takes tens of microseconds, and inline work up to half a millisecond.
-    pub const DEFAULT: Self = Self { step_count: 32, inline_entries_count: 500, assignment_size_max: 2_000 };
-    pub const SMALL: Self = Self { step_count: 1, inline_entries_count: 2, assignment_size_max: 0 };
+    pub const DEFAULT: Self = Self { step_count: 32, inline_entries_count: 500 };
+    pub const SMALL: Self = Self { step_count: 1, inline_entries_count: 2 };
+
+    /// Whether a target assignment for this many partitions, members and subscribed topics needs a job.
+    pub(crate) fn is_large_assignment(self, size: usize) -> bool {
+        size > self.inline_entries_count * PARTITIONS_PER_ENTRY
+    }
 }
 
 /// One group's config (`kafka-configs.sh --entity-type groups`), merged with the broker defaults.

@@ -41,6 +41,11 @@ impl<K: Ord + Clone> Timers<K> {
         self.order.first().map_or(Mono::NEVER, |(at, _)| *at)
     }
 
+    /// The expired timers, earliest first.
+    pub fn due(&self, now: Mono) -> impl Iterator<Item = &K> {
+        self.order.iter().take_while(move |(at, _)| *at <= now).map(|(_, key)| key)
+    }
+
     /// Removes and returns the earliest expired timer.
     pub fn pop(&mut self, now: Mono) -> Option<K> {
         if self.deadline() > now {

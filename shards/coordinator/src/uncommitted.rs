@@ -53,11 +53,18 @@ impl Uncommitted {
         }
     }
 
-    /// Forgets the writes up to this one.
-    pub fn commit(&mut self, upto: WriteId) {
+    /// Forgets the writes up to this one. Returns the earlier states that exceed `freed_count_max`.
+    pub fn commit(&mut self, upto: WriteId, freed_count_max: usize) -> Vec<Vec<Before>> {
+        let mut count = 0;
+        let mut rest = Vec::new();
         while let Some((id, undo)) = self.writes.pop_front_if(|(id, _)| *id <= upto) {
             self.unlist(&undo, |ids| ids.pop_front_if(|first| *first == id));
+            count += undo.len();
+            if count > freed_count_max {
+                rest.push(undo);
+            }
         }
+        rest
     }
 
     /// Takes out the newest write, if it is `from` or a later one.
@@ -83,8 +90,12 @@ impl Uncommitted {
     }
 }
 
-/// Only a transaction marker touches more than one group.
+/// Only a transaction marker touches more than one group, and it does so in their order.
 fn groups_of(undo: &[Before]) -> impl Iterator<Item = &str> {
+    let undo = match undo {
+        [first, .., last] if first.group() == last.group() => &undo[..1],
+        _ => undo,
+    };
     undo.chunk_by(|one, next| one.group() == next.group()).map(|run| run[0].group())
 }
 

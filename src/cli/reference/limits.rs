@@ -55,6 +55,7 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
         ("`transaction-request`: markers or partitions for another broker", "shards/broker/src/coordinators/remote.rs", "QUEUED_COUNT_MAX"),
         ("`share-state-request`: pending requests to share coordinators", "shards/broker/src/coordinators/persister/mod.rs", "PENDING_COUNT_MAX"),
         ("`listing`: ListGroups and ListTransactions queries", "shards/broker/src/coordinators/listing.rs", "WAITING_COUNT_MAX"),
+        ("`coordinator-request`: partitions, members and topics in the requests that wait for one coordinator; a request counts as 10 more", "shards/broker/src/coordinators/queue.rs", "ITEMS_COUNT_MAX"),
         ("`topic-creation`: topics being auto-created", "shards/broker/src/broker_lifecycle/auto_create.rs", "IN_FLIGHT_COUNT_MAX"),
     ]),
     ("Node and storage", &[

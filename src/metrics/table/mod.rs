@@ -656,6 +656,7 @@ static ROWS: &[Metric] = table! {
         out(&["share-state-request", "queue-full"], sum(v, |core| core.report.rejected.share_state_requests).into());
         out(&["transaction-request", "queue-full"], sum(v, |core| core.report.rejected.transaction_requests).into());
         out(&["listing", "queue-full"], sum(v, |core| core.report.rejected.listings).into());
+        out(&["coordinator-request", "queue-full"], sum(v, |core| core.report.rejected.coordinator_requests).into());
         out(&["topic-creation", "queue-full"], sum(v, |core| core.report.rejected.topic_creations).into());
         out(&["fetch-wait", "no-room"], sum(v, |core| core.report.rejected.fetch_waits).into());
         out(&["share-fetch", "no-room"], of_shards(v, |s| s.share.rejected).into());

@@ -106,6 +106,7 @@ impl Wait {
                 None => Some(Awaited::ShareCoordinator),
             },
             Self::Window(..) => Some(Awaited::Requested),
+            Self::Transactions(spread) => of_api(spread.gather.head.key),
             Self::Groups(_) | Self::ShareOffsets(_) => Some(Awaited::GroupCoordinator),
             Self::Stream(stream) => (stream.reader.unsent > 0).then_some(Awaited::Client),
             Self::Forward(_) | Self::ProducerId(_) | Self::CoordinatorTopic(_) => Some(Awaited::Controller),

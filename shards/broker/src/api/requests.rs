@@ -27,7 +27,9 @@ use super::{Cx, Outcome, Scratch, fetch, read_only};
 use crate::broker_lifecycle::auto_create::AutoCreate;
 use crate::connections::auth::Admission;
 use crate::connections::{Connections, Reply, Start, is_produce};
+use crate::messages::audit::Decisions;
 use crate::messages::client::Client;
+use crate::messages::coordinator::CheckedRequest;
 use crate::messages::effect::Effects;
 use crate::messages::fetch_session::SessionTransfer;
 use crate::messages::ids::{ConnId, CoreId, Issuer, RequestRef, Requester, RequesterKind, Token};
@@ -286,6 +288,7 @@ impl Requests {
                 Some(Wait::Fetch(fetch)) => fetch::abandon(turn, fetch_sessions, waiting, request, fetch),
                 Some(Wait::Stream(stream)) => waiting.cold.release(stream.reader.held()),
                 Some(Wait::Share(mut share)) => share.expedite(turn.node, request),
+                Some(Wait::Groups(sliced)) => sliced.abandon(turn.node, request),
                 _ => {}
             }
         }
@@ -355,6 +358,24 @@ impl Requests {
             _ => turn.effects.free(self.shared.waiting.wide.abandon_first()),
         }
         self.shared.waiting.wide.maybe_schedule(turn.node);
+    }
+
+    /// Continues a large request for a coordinator after its job.
+    pub fn on_checked(
+        &mut self,
+        turn: &mut Turn<'_>,
+        request: RequestRef,
+        result: Option<(CheckedRequest, i16, Decisions)>,
+    ) {
+        let Some((checked, version, decisions)) = result else {
+            return self.wake(turn, request, Wake::CommitChecked(None));
+        };
+        turn.node.audit.add(decisions);
+        if self.shared.waiting.has(request) {
+            self.wake(turn, request, Wake::CommitChecked(Some(Box::new(checked))));
+        } else {
+            super::groups::checked::on_abandoned(turn.node, request, version, checked);
+        }
     }
 
     /// Resumes a fetch with the result of its page cache check.

@@ -134,16 +134,17 @@ fn start(cx: &mut Cx<'_>, group: &str, mut topics: Vec<Topic>, finish: Finish) -
     let mut seen = Set::default();
     for (topic, partitions) in topics {
         gather.topic("", topic);
+        let place_of = coordinators::share_states_of(cx.node, &group, topic);
         for (partition, operation) in merge_duplicates(partitions) {
             let row = gather.add_entry(partition);
             let key = SharePartitionKey { group: Arc::clone(&group), topic, partition };
-            let code = match coordinators::share_state_of(cx.node, &key) {
+            let code = match place_of.as_ref().map(|place_of| place_of(partition)) {
                 _ if !is_allowed => ErrorCode::ClusterAuthorizationFailed,
                 _ if !seen.insert((topic, partition)) => ErrorCode::InvalidRequest,
                 None => ErrorCode::NotCoordinator,
                 Some(place) => {
                     let requester = Requester::row_of(cx.node.core, cx.request, row);
-                    coordinators::send_request(
+                    coordinators::send_request_paced(
                         cx.node,
                         requester,
                         place,

@@ -6,7 +6,7 @@
 use bytes::BytesMut;
 use protocol::ApiKey;
 
-use super::groups::{administration, membership, offset_fetch, offsets, share, share_offsets, streams};
+use super::groups::{administration, checked, membership, offset_fetch, share, share_offsets, streams};
 use super::share_state;
 use super::transactions;
 use super::transactions::{ending, partitions};
@@ -61,7 +61,7 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     Fetch:                                 Shard(fetch::start),                          Raft;
     ListOffsets:                           Shard(list_offsets::start),                   Unsupported;
     Metadata:                              ReadOnly(metadata::serve),                    Unsupported;
-    OffsetCommit:                          Shard(offsets::commit),                      Unsupported;
+    OffsetCommit:                          Shard(checked::start),                       Unsupported;
     OffsetFetch:                           Shard(offset_fetch::start),                  Unsupported;
     FindCoordinator:                       Shard(find_coordinator::start),               Unsupported;
     JoinGroup:                             Shard(membership::join),                     Unsupported;
@@ -81,7 +81,7 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     AddOffsetsToTxn:                       Shard(partitions::add_offsets),               Unsupported;
     EndTxn:                                Shard(ending::start),                         Unsupported;
     WriteTxnMarkers:                       Shard(write_txn_markers::start),              Unsupported;
-    TxnOffsetCommit:                       Shard(transactions::offsets::commit),         Unsupported;
+    TxnOffsetCommit:                       Shard(checked::start),                       Unsupported;
     DescribeAcls:                          ReadOnly(describe_acls::serve),               ReadOnly(describe_acls::serve);
     CreateAcls:                            Controller,                                   Controller;
     DeleteAcls:                            Controller,                                   Controller;
@@ -100,7 +100,7 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     IncrementalAlterConfigs:               Shard(alter_configs::start),                  Controller;
     AlterPartitionReassignments:           Controller,                                   Controller;
     ListPartitionReassignments:            Controller,                                   Controller;
-    OffsetDelete:                          Shard(offsets::delete),                      Unsupported;
+    OffsetDelete:                          Shard(checked::start),                       Unsupported;
     DescribeClientQuotas:                  ReadOnly(describe_client_quotas::serve),      Unsupported;
     AlterClientQuotas:                     Controller,                                   Controller;
     DescribeUserScramCredentials:          ReadOnly(describe_user_scram_credentials::serve), Node(describe_user_scram_credentials::reject);
@@ -118,7 +118,7 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     BrokerRegistration:                    Unsupported,                                       Controller;
     BrokerHeartbeat:                       Unsupported,                                       Controller;
     UnregisterBroker:                      Controller,                                   Controller;
-    DescribeTransactions:                  Shard(transactions::administration::describe), Unsupported;
+    DescribeTransactions:                  Shard(checked::start),                         Unsupported;
     ListTransactions:                      Shard(transactions::administration::list),    Unsupported;
     AllocateProducerIds:                   Unsupported,                                       Controller;
     ConsumerGroupHeartbeat:                Shard(membership::consumer_heartbeat),       Unsupported;

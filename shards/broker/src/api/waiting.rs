@@ -12,17 +12,18 @@ use crate::api::fetch::stream::{self, Stream};
 use crate::api::fetch::wait::{FetchEntry, FetchWait};
 use crate::api::forward::Forward;
 use crate::api::gather::{Finish, Gather};
-use crate::api::groups::offsets;
+use crate::api::groups::checked;
 use crate::api::groups::share_offsets::{self, Lookup};
 use crate::api::groups::sliced::{self, Sliced};
 use crate::api::produce;
 use crate::api::read_only::{self, ReadOnlyQueue};
 use crate::api::share::ShareWait;
 use crate::api::telemetry;
+use crate::api::transactions::{self, Spread};
 use crate::api::unknown_partitions::UnknownPartitions;
 use crate::api::wide::{self, WideRequests};
 use crate::api::{Cx, Outcome, fetch, find_coordinator, forward, init_producer_id};
-use crate::messages::coordinator::{CheckedCommit, DecodedGroups};
+use crate::messages::coordinator::{CheckedRequest, DecodedGroups};
 use crate::messages::fetch_session::{FetchSession, NewSession};
 use crate::messages::ids::{PartitionKey, RequestRef, Token};
 use crate::messages::io::IoResult;
@@ -44,6 +45,8 @@ pub enum Wait {
     Groups(Box<Sliced>),
     /// The coordinators and partition leaders of a DescribeShareGroupOffsets.
     ShareOffsets(Box<Lookup>),
+    /// The step for the next slice of its transactional ids.
+    Transactions(Box<Spread>),
     /// Enough records, or its timeout.
     Fetch(Box<FetchWait>),
     /// Its share session, its acknowledgements, or records.
@@ -111,8 +114,8 @@ pub enum Wake {
     NewSession(Box<NewSession>),
     /// A job has found out whether the request may be forwarded unchanged.
     ForwardChecked(bool),
-    /// A job has checked an OffsetCommit; `None` if it is malformed.
-    CommitChecked(Option<Box<CheckedCommit>>),
+    /// A job has checked a request for a coordinator; `None` if it is malformed.
+    CommitChecked(Option<Box<CheckedRequest>>),
     /// A job has computed the telemetry subscription.
     Subscribed(Box<NewSubscription>),
     /// A job has decoded the pushed metrics.
@@ -132,6 +135,7 @@ impl Wait {
             Self::Gather(gather) => gather.head,
             Self::Groups(sliced) => sliced.head,
             Self::ShareOffsets(lookup) => lookup.head,
+            Self::Transactions(spread) => spread.gather.head,
             Self::Fetch(fetch) => fetch.head,
             Self::Stream(stream) => stream.head,
             Self::Share(share) => share.head,
@@ -161,6 +165,10 @@ impl Wait {
             }
             (Self::Groups(sliced), ShardResponse::Coordinator(response)) => sliced.fill(row, *response),
             (Self::ShareOffsets(lookup), response) => lookup.fill(row, response),
+            (Self::Transactions(spread), response) => {
+                spread.gather.fill(row, response);
+                false
+            }
             (Self::Share(_), ShardResponse::Share(response)) => return Some(Wake::Share(row, response)),
             _ => false,
         };
@@ -217,7 +225,9 @@ impl Wait {
             }
             (Self::Groups(sliced), Wake::Complete) => sliced::on_slice_complete(cx, sliced),
             (Self::Groups(sliced), Wake::Due) => sliced::send_slice(cx, sliced),
-            (Self::ShareOffsets(lookup), Wake::Complete) => share_offsets::proceed(cx, lookup),
+            (Self::ShareOffsets(lookup), Wake::Complete) => share_offsets::on_slice_complete(cx, lookup),
+            (Self::Transactions(spread), Wake::Due) => transactions::send_slice(cx, *spread),
+            (Self::ShareOffsets(lookup), Wake::Due) => share_offsets::send_slice(cx, lookup),
             (Self::ShareOffsets(lookup), Wake::Peer(result)) => {
                 share_offsets::on_peer_response(cx, lookup, result)
             }
@@ -253,7 +263,7 @@ impl Wait {
             (Self::Body(_), Wake::ReadOnly(result)) => read_only::on_result(cx, *result),
             (Self::Body(_), Wake::Encoded(result)) => read_only::on_encoded(cx, *result),
             (Self::Body(_), Wake::NewSession(built)) => fetch::new_session::on_built(cx, built),
-            (Self::Body(_), Wake::CommitChecked(checked)) => offsets::on_checked(cx, checked.map(|it| *it)),
+            (Self::Body(_), Wake::CommitChecked(result)) => checked::on_checked(cx, result.map(|it| *it)),
             (Self::ReadOnlyQueue(_, body), Wake::Due) => read_only::start_job(cx, body),
             (Self::Subscription(_, body), Wake::Subscribed(found)) => telemetry::subscribed(cx, body, *found),
             (Self::Pushed(_), Wake::Pushed(pushed)) => telemetry::on_pushed(cx, pushed.series),

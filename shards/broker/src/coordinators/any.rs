@@ -1,35 +1,56 @@
 //! A coordinator of any kind behind one interface for its host, with the outputs and responses of all kinds.
 
+use std::collections::VecDeque;
+use std::sync::Arc;
+
 use coordinator::messages::Client;
 use coordinator::topics::Topic;
 use coordinator::work::Computed;
-use coordinator::{
-    Groups, Output, Record, RequestId, Response, ShareStates, Transactions, WriteId, share_state,
-    transactions,
-};
+use coordinator::{Groups, Record, RequestId, Response, Transactions, WriteId, share_state, transactions};
 use protocol::{ErrorCode, Mono, Now, Offset, Rng};
 
 use super::kind::CoordinatorKind;
 use super::world::View;
 use super::{group_errors, transaction_errors};
-use crate::messages::coordinator::{AnyRecord, AnyRequest, Decode, ReplayEntry};
+use crate::messages::coordinator::{AnyCoordinator, AnyRecord, AnyRequest, Decode, Outputs, ReplayEntry};
+use crate::messages::effect::Effects;
 use crate::messages::partition::ShardResponse;
 use crate::node::Node;
 
 const MISROUTED: &str = "a request goes to a partition of its own kind's topic";
 
-pub enum AnyCoordinator {
-    Groups(Box<Groups>),
-    Transactions(Box<Transactions>),
-    Share(Box<ShareStates>),
+/// An input of a coordinator other than a request.
+pub enum Event {
+    /// The log is replayed up to this offset.
+    Loaded(Offset),
+    /// One step of the work that is due.
+    Tick,
+    /// Removes the offsets and share state of these topics. The host drops their pending markers.
+    TopicsDeleted(Arc<[Topic]>),
+    Computed(Box<Computed>),
+    /// The response to the `Output::ShareState` of that number.
+    ShareState(u64, Box<share_state::Response>),
+    /// The marker of that number is committed in its partition, or the partition no longer exists.
+    MarkerWritten(u64),
 }
 
-/// A coordinator fills only the list of its own kind.
-#[derive(Default)]
-pub struct Outputs {
-    pub groups: Vec<Output>,
-    pub transactions: Vec<transactions::Output>,
-    pub share_state: Vec<share_state::Output>,
+impl Outputs {
+    /// Splits the outputs, in order, into slices of `count`.
+    #[must_use]
+    pub fn into_slices(self, count: usize) -> VecDeque<Self> {
+        let mut groups = self.groups.into_iter();
+        let mut transactions = self.transactions.into_iter();
+        let mut share_state = self.share_state.into_iter();
+        let mut slices = VecDeque::new();
+        while groups.len() + transactions.len() + share_state.len() > 0 {
+            slices.push_back(Self {
+                groups: groups.by_ref().take(count).collect(),
+                transactions: transactions.by_ref().take(count).collect(),
+                share_state: share_state.by_ref().take(count).collect(),
+            });
+        }
+        slices
+    }
 }
 
 /// A response of a coordinator of any kind.
@@ -170,15 +191,104 @@ impl AnyCoordinator {
         }
     }
 
-    /// The log is replayed up to `end`.
-    pub fn loaded(&mut self, context: Context<'_>, end: Offset, out: &mut Outputs) {
-        match self {
-            Self::Groups(groups) => context.of_groups(|world| groups.loaded(world, &mut out.groups)),
-            Self::Transactions(transactions) => {
-                context.of_transactions(|world| transactions.loaded(world, &mut out.transactions));
+    /// The work of [`Self::replay`], in entries of about a microsecond.
+    #[must_use]
+    pub fn replay_entries_count(&self, entry: &ReplayEntry) -> usize {
+        match (self, entry) {
+            (_, ReplayEntry::Record(AnyRecord::Group(record))) => record.entries_count(),
+            (_, ReplayEntry::Record(AnyRecord::Transaction(record))) => record.entries_count(),
+            (Self::Groups(groups), ReplayEntry::EndTransaction(producer, _)) => {
+                groups.marker_entries_count(*producer)
             }
-            Self::Share(states) => context.of_share_state(|world| states.loaded(world, end)),
+            _ => 1,
         }
+    }
+
+    /// The work of [`Self::request`].
+    #[must_use]
+    pub fn request_entries_count(&self, context: Context<'_>, request: &AnyRequest) -> usize {
+        match (self, request) {
+            (Self::Groups(groups), AnyRequest::Group(request)) => {
+                context.of_groups(|world| groups.entries_count(world, request))
+            }
+            (Self::Transactions(transactions), AnyRequest::Transaction(request)) => {
+                transactions.entries_count(request, context.view.inline_entries_count())
+            }
+            // A request to the share coordinator is about one share-partition.
+            _ => 0,
+        }
+    }
+
+    /// The work of [`Self::on_event`], unless that fits in a step by itself.
+    #[must_use]
+    pub fn event_entries_count(&self, context: Context<'_>, event: &Event) -> usize {
+        let count_max = context.view.inline_entries_count();
+        match (self, event) {
+            (Self::Groups(groups), Event::Tick) => {
+                context.of_groups(|world| groups.tick_entries_count(world))
+            }
+            (Self::Groups(_), Event::Computed(computed)) => computed.entries_count(count_max),
+            (Self::Groups(groups), Event::ShareState(number, _)) => {
+                context.of_groups(|world| groups.share_state_entries_count(world, *number))
+            }
+            (Self::Transactions(transactions), Event::Tick | Event::Loaded(_)) => {
+                context.of_transactions(|world| transactions.tick_entries_count(world, count_max))
+            }
+            _ => 0,
+        }
+    }
+
+    pub fn on_event(&mut self, context: Context<'_>, event: Event, out: &mut Outputs) {
+        match self {
+            Self::Groups(groups) => context.of_groups(|world| {
+                let out = &mut out.groups;
+                match event {
+                    Event::Loaded(_) => groups.loaded(world, out),
+                    Event::Tick => groups.tick(world, out),
+                    Event::TopicsDeleted(topics) => groups.on_topics_deleted(world, &topics, out),
+                    Event::Computed(computed) => groups.computed(world, *computed, out),
+                    Event::ShareState(number, response) => {
+                        groups.on_share_state(world, number, *response, out)
+                    }
+                    Event::MarkerWritten(_) => {}
+                }
+            }),
+            Self::Transactions(transactions) => context.of_transactions(|world| {
+                let out = &mut out.transactions;
+                match event {
+                    Event::Loaded(_) => transactions.loaded(world, out),
+                    Event::Tick => transactions.tick(world, out),
+                    Event::MarkerWritten(number) => transactions.on_marker_written(world, number, out),
+                    Event::TopicsDeleted(_) | Event::Computed(_) | Event::ShareState(..) => {}
+                }
+            }),
+            Self::Share(states) => context.of_share_state(|world| match event {
+                Event::Loaded(end) => states.loaded(world, end),
+                Event::Tick => states.tick(world, &mut out.share_state),
+                Event::TopicsDeleted(_) => states.on_topics_deleted(),
+                Event::Computed(_) | Event::ShareState(..) | Event::MarkerWritten(_) => {}
+            }),
+        }
+    }
+
+    /// Like [`Self::request`] for each, but a group may be written once for several.
+    pub fn request_all(
+        &mut self,
+        context: Context<'_>,
+        requests: Vec<(RequestId, Client, AnyRequest)>,
+        out: &mut Outputs,
+    ) {
+        let Self::Groups(groups) = self else {
+            for (number, client, request) in requests {
+                self.request(context, number, &client, request, out);
+            }
+            return;
+        };
+        let requests = requests.into_iter().map(|(number, client, request)| {
+            let AnyRequest::Group(request) = request else { unreachable!("{MISROUTED}") };
+            (number, client, request)
+        });
+        context.of_groups(|world| groups.request_all(world, requests.collect(), &mut out.groups));
     }
 
     pub fn request(
@@ -208,9 +318,20 @@ impl AnyCoordinator {
         }
     }
 
-    pub fn committed(&mut self, upto: WriteId, high_watermark: Offset) {
+    /// A job frees the state that rollbacks no longer need, beyond `freed_count_max` records.
+    pub fn committed(
+        &mut self,
+        upto: WriteId,
+        high_watermark: Offset,
+        freed_count_max: usize,
+        effects: &mut Effects,
+    ) {
         match self {
-            Self::Groups(groups) => groups.committed(upto),
+            Self::Groups(groups) => {
+                if let Some(rest) = groups.committed(upto, freed_count_max) {
+                    effects.free(rest);
+                }
+            }
             Self::Transactions(transactions) => transactions.committed(upto),
             Self::Share(states) => states.committed(upto, high_watermark),
         }
@@ -230,63 +351,6 @@ impl AnyCoordinator {
                 states.roll_back(from);
                 Vec::new()
             }
-        }
-    }
-
-    /// Removes the offsets and share state of these topics. The host drops their pending markers.
-    pub fn on_topics_deleted(&mut self, context: Context<'_>, topics: &[Topic], out: &mut Outputs) {
-        match self {
-            Self::Groups(groups) => {
-                context.of_groups(|world| groups.on_topics_deleted(world, topics, &mut out.groups))
-            }
-            Self::Transactions(_) => {}
-            Self::Share(states) => states.on_topics_deleted(),
-        }
-    }
-
-    pub fn computed(&mut self, context: Context<'_>, computed: Computed, out: &mut Outputs) {
-        match self {
-            Self::Groups(groups) => {
-                context.of_groups(|world| groups.computed(world, computed, &mut out.groups))
-            }
-            Self::Transactions(_) | Self::Share(_) => {}
-        }
-    }
-
-    /// The response to the [`Output::ShareState`] of that number.
-    pub fn on_share_state(
-        &mut self,
-        context: Context<'_>,
-        number: u64,
-        response: share_state::Response,
-        out: &mut Outputs,
-    ) {
-        match self {
-            Self::Groups(groups) => {
-                context.of_groups(|world| groups.on_share_state(world, number, response, &mut out.groups));
-            }
-            Self::Transactions(_) | Self::Share(_) => {}
-        }
-    }
-
-    /// Called when a marker is committed in its partition, or the partition no longer exists.
-    pub fn on_marker_written(&mut self, context: Context<'_>, number: u64, out: &mut Outputs) {
-        match self {
-            Self::Transactions(transactions) => context.of_transactions(|world| {
-                transactions.on_marker_written(world, number, &mut out.transactions)
-            }),
-            Self::Groups(_) | Self::Share(_) => {}
-        }
-    }
-
-    /// Runs one step of the work that is due.
-    pub fn tick(&mut self, context: Context<'_>, out: &mut Outputs) {
-        match self {
-            Self::Groups(groups) => context.of_groups(|world| groups.tick(world, &mut out.groups)),
-            Self::Transactions(transactions) => {
-                context.of_transactions(|world| transactions.tick(world, &mut out.transactions));
-            }
-            Self::Share(states) => context.of_share_state(|world| states.tick(world, &mut out.share_state)),
         }
     }
 

@@ -72,7 +72,7 @@ impl Coordinators {
             .with("client.id", &incoming.client.id)
             .with("client.host", &incoming.client.host);
         if let Some(State::Serving(served)) = self.hosts.get_mut(&key).map(|host| &mut host.state) {
-            served.act(turn, &self.view, move |_, _, out| out.groups.push(event.into()));
+            served.log(turn, event);
             self.settle(turn, key);
         }
     }
@@ -156,7 +156,7 @@ impl Coordinators {
     fn decide(&mut self, turn: &mut Turn<'_>, key: PartitionKey, decided: Decided<Commit>) {
         for ((requester, incoming), code) in decided {
             match code {
-                ErrorCode::None => self.dispatch(turn, requester, key, *incoming),
+                ErrorCode::None => self.admit(turn, requester, key, *incoming, true),
                 code => {
                     let code = verification_error(code, incoming.client.version);
                     Self::reject(turn, requester, &incoming, code);

@@ -12,27 +12,20 @@ use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
 use coordinator::messages::{Kind, LogRecord, Write};
-use coordinator::{RequestId, WriteId};
+use coordinator::{Output, RequestId, WriteId};
 use protocol::compress::{Codec, Compression};
 use protocol::records::{BATCH_OVERHEAD, BatchBuilder, EndTxnMarker};
 use protocol::{ErrorCode, Mono, Offset, ProducerId, Timestamp};
 
 use super::any::AnyResponse;
 use super::markers::PendingMarker;
+use crate::messages::coordinator::{Batch, EncodedWrites, Outputs};
 
 /// An upper bound on a record's size without its key and value.
 const RECORD_OVERHEAD: usize = 40;
 /// Most records are encoded within these sizes, and so without a reallocation.
 const KEY_SIZE_USUAL: usize = 64;
 const VALUE_SIZE_USUAL: usize = 128;
-
-/// A batch that is to be appended, or is in the log and not committed yet.
-struct Batch<B> {
-    first: WriteId,
-    last: WriteId,
-    kind: Kind,
-    body: B,
-}
 
 /// A response that waits until `depends_on` is committed, or until its deadline.
 struct Parked {
@@ -65,6 +58,8 @@ pub struct Journal {
     ready: VecDeque<Batch<Vec<u8>>>,
     /// Appended but uncommitted batches, with their end offsets.
     appended: VecDeque<Batch<Offset>>,
+    /// The writes of a loan that have not been added yet.
+    encoded: EncodedWrites,
     /// The newest accepted write.
     newest: WriteId,
     parked: VecDeque<Parked>,
@@ -81,14 +76,68 @@ impl Journal {
             growing: None,
             ready: VecDeque::new(),
             appended: VecDeque::new(),
+            encoded: EncodedWrites::default(),
             newest: WriteId(0),
             parked: VecDeque::new(),
             deferred: VecDeque::new(),
         }
     }
 
+    /// An empty journal with the same settings, for [`Self::encode_all`].
+    #[must_use]
+    pub fn for_job(&self) -> Self {
+        Self::new(self.compression, self.limits)
+    }
+
+    /// Encodes the writes among the outputs, and frees their records.
+    #[must_use]
+    pub fn encode_all(mut self, now: Timestamp, out: &mut Outputs) -> EncodedWrites {
+        let rejected = (self.encode_each(now, &mut out.groups))
+            .or_else(|| self.encode_each(now, &mut out.transactions))
+            .or_else(|| self.encode_each(now, &mut out.share_state));
+        self.close();
+        EncodedWrites { batches: self.ready, last: self.newest, rejected }
+    }
+
+    fn encode_each<R: LogRecord, A>(
+        &mut self,
+        now: Timestamp,
+        out: &mut [Output<R, A>],
+    ) -> Option<(WriteId, ErrorCode)> {
+        let mut rejected = None;
+        for output in out {
+            let Output::Write(write) = output else { continue };
+            if rejected.is_none()
+                && let Err(code) = self.write(now, write)
+            {
+                rejected = Some((write.id, code));
+                // The log message names its group or transactional id.
+                write.records.truncate(1);
+            } else {
+                write.records = Vec::new();
+            }
+        }
+        rejected
+    }
+
+    /// Lets [`Self::write`] take these writes as they are.
+    pub fn set_encoded(&mut self, encoded: EncodedWrites) {
+        self.encoded = encoded;
+    }
+
     /// Adds a write. A write that is too large for a batch is rejected entirely.
     pub fn write(&mut self, now: Timestamp, write: &Write<impl LogRecord>) -> Result<(), ErrorCode> {
+        if write.id <= self.encoded.last {
+            if let Some(batch) = self.encoded.batches.pop_front_if(|batch| batch.first == write.id) {
+                self.close();
+                self.ready.push_back(batch);
+            }
+            self.newest = write.id;
+            return Ok(());
+        }
+        if let Some((_, code)) = self.encoded.rejected.filter(|(id, _)| *id == write.id) {
+            return Err(code);
+        }
         let count = write.records.len();
         let mut keys = Vec::with_capacity(count * KEY_SIZE_USUAL);
         let mut values = Vec::with_capacity(count * VALUE_SIZE_USUAL);

@@ -9,8 +9,7 @@ use coordinator::{Listing, Request, Response};
 use protocol::ErrorCode;
 
 use super::Coordinators;
-use super::any::AnyCoordinator;
-use crate::messages::coordinator::{AnyRequest, CoordinatorRequest};
+use crate::messages::coordinator::{AnyCoordinator, AnyRequest, CoordinatorRequest};
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
@@ -60,7 +59,7 @@ impl Coordinators {
                 groups.list_slice(filter, &mut listing, count_max) < count_max
             }
             _ => {
-                self.dispatch(turn, requester, key, incoming);
+                self.admit(turn, requester, key, incoming, true);
                 return self.schedule_listings(turn);
             }
         };

@@ -1,5 +1,5 @@
 //! Loads a coordinator from its partition in chunks. A job decodes the next chunk while the previous one is
-//! replayed.
+//! replayed. From a large record on, such as that of a large classic group, a job replays the chunk too.
 //!
 //! Unreadable batches and records are skipped and counted.
 
@@ -13,8 +13,12 @@ use protocol::{LeaderEpoch, Mono, Offset, ProducerId};
 use storage::jobs::read::valid_batches;
 use storage::{Disk, ReadRange};
 
-use super::any::AnyCoordinator;
-use crate::messages::coordinator::{Decode, DecodedChunk, ReplayEntry};
+use crate::messages::coordinator::{
+    AnyCoordinator, Decode, DecodedChunk, LoanResult, ReplayEntry, ReturnedCoordinator,
+};
+use crate::messages::ids::PartitionKey;
+use crate::messages::job::{JobQueue, JobResult};
+use crate::turn::Turn;
 
 /// The log bytes that one job decodes.
 pub const CHUNK_BYTES_MAX: i32 = 128 << 10;
@@ -34,7 +38,9 @@ pub struct Load {
     pub end: Offset,
     /// A chunk is in flight.
     pub is_busy: bool,
-    pub coordinator: AnyCoordinator,
+    /// `None` while a job has borrowed it.
+    pub coordinator: Option<AnyCoordinator>,
+    decode: Decode,
     /// Topics that were deleted meanwhile.
     pub deleted: Vec<Topic>,
     /// How many batches and records could not be read.
@@ -55,7 +61,8 @@ impl Load {
             next: Offset::ZERO,
             end,
             is_busy: false,
-            coordinator,
+            decode: coordinator.decoder(),
+            coordinator: Some(coordinator),
             deleted: Vec::new(),
             unread: 0,
             replayed_count: 0,
@@ -74,7 +81,7 @@ impl Load {
     /// The input of the job that decodes the next chunk.
     pub fn chunk(&mut self, range: ReadRange) -> Chunk {
         self.is_busy = true;
-        Chunk { range, from: self.next, decode: self.coordinator.decoder() }
+        Chunk { range, from: self.next, decode: self.decode }
     }
 
     /// Queues a decoded chunk for replay.
@@ -103,16 +110,34 @@ impl Load {
     /// Whether the whole log is replayed.
     #[must_use]
     pub fn is_done(&self) -> bool {
-        !self.is_busy && self.next >= self.end && self.entries.is_empty()
+        !self.is_busy && self.next >= self.end && self.entries.is_empty() && self.coordinator.is_some()
     }
 
-    /// Returns whether more decoded records are queued.
-    pub fn replay_slice(&mut self, slice_count: usize) -> bool {
-        let count = slice_count.min(self.entries.len());
-        self.replayed_count += count as u64;
-        for entry in self.entries.drain(..count) {
-            self.coordinator.replay(entry);
+    /// Replays a step's worth of records, or starts a job for them. Returns whether another step is due.
+    pub fn replay_slice(&mut self, turn: &mut Turn<'_>, key: PartitionKey, generation: u32) -> bool {
+        let slices = turn.node.identity.slices;
+        let Some(mut coordinator) = self.coordinator.take() else { return false };
+        let mut spent_count = 0;
+        while spent_count < slices.step_count
+            && let Some(entry) = self.entries.pop_front()
+        {
+            let count = coordinator.replay_entries_count(&entry);
+            self.replayed_count += 1;
+            if count > slices.inline_entries_count {
+                let rest = std::mem::take(&mut self.entries);
+                self.replayed_count += rest.len() as u64;
+                turn.effects.job(JobQueue::Large, move |_| {
+                    [entry].into_iter().chain(rest).for_each(|entry| coordinator.replay(entry));
+                    let returned =
+                        ReturnedCoordinator { key, generation, coordinator, result: LoanResult::default() };
+                    JobResult::CoordinatorReturned(Box::new(returned))
+                });
+                return false;
+            }
+            spent_count += count.max(1);
+            coordinator.replay(entry);
         }
+        self.coordinator = Some(coordinator);
         !self.entries.is_empty()
     }
 }

@@ -2,8 +2,8 @@
 //! `__share_group_state` that this broker leads, on the core that owns it.
 //!
 //! A coordinator is loaded when this broker becomes its partition's leader (`load`), then serves requests
-//! (`served`, `journal`), and is dropped when the broker resigns. Requests come from clients or internal
-//! callers on any shard; this module knows no connections. The group and transaction logic is in the
+//! (`queue`, `served`, `journal`), and is dropped when the broker resigns. Requests come from clients or
+//! internal callers on any shard; this module knows no connections. The group and transaction logic is in the
 //! `coordinator` crate.
 //!
 //! Invariants:
@@ -12,7 +12,6 @@
 
 pub mod any;
 mod commit_verification;
-mod early;
 mod event_log;
 pub mod group_errors;
 pub mod in_flight;
@@ -22,6 +21,7 @@ mod listing;
 pub mod load;
 pub mod markers;
 pub mod persister;
+mod queue;
 pub mod remote;
 mod report;
 mod served;
@@ -37,9 +37,13 @@ use coordinator::{Request, transactions};
 use metadata::config::java;
 use metadata::delta::TopicChange;
 use protocol::client::add_partitions_to_txn::AddPartitionsToTxnTransaction;
-use protocol::{ErrorCode, LeaderEpoch, Map, Mono, Offset, PartitionIndex, ProducerEpoch, ProducerId, Rng};
+use protocol::{
+    ErrorCode, LeaderEpoch, Map, Mono, Offset, PartitionIndex, ProducerEpoch, ProducerId, Rng, Uuid,
+};
 
-use crate::messages::coordinator::{AnyRequest, ComputedWork, CoordinatorRequest, LoadedChunk};
+use crate::messages::coordinator::{
+    AnyCoordinator, AnyRequest, ComputedWork, CoordinatorRequest, LoadedChunk,
+};
 use crate::messages::ids::{CoreId, Issuer, PartitionKey, Requester, RequesterKind, Token};
 use crate::messages::io::io_result;
 use crate::messages::job::{JobQueue, JobResult};
@@ -52,16 +56,16 @@ use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::turn::Turn;
 use crate::txn_verification::{TxnVerifier, VerificationTimeout};
-use any::{AnyCoordinator, AnyResponse};
+use any::{AnyResponse, Event};
 use journal::Journal;
 use kind::CoordinatorKind;
 use listing::Listings;
 use load::{CHUNK_BYTES_MAX, Load};
 use markers::in_doubt::InDoubt;
 use persister::Persister;
+use queue::RequestQueue;
 use remote::Remote;
 use served::Served;
-use served::lending::Queued;
 use world::View;
 pub use world::{has_consumer_protocol, has_share_groups, has_streams_groups};
 
@@ -82,8 +86,11 @@ const GROWN: &str = "partitions were added to a coordinator topic; they stay unu
 /// Maps a group id or transactional id to one of `count` partitions.
 #[must_use]
 pub fn partition_of(group: &str, count: i32) -> PartitionIndex {
-    let hash = (java::hash_code(group) as i32).checked_abs().unwrap_or(0);
-    PartitionIndex(hash % count.max(1))
+    partition_of_hash(java::hash_code(group), count)
+}
+
+fn partition_of_hash(hash: u32, count: i32) -> PartitionIndex {
+    PartitionIndex((hash as i32).checked_abs().unwrap_or(0) % count.max(1))
 }
 
 /// The coordinator partition of a transactional id, if the topic exists.
@@ -111,6 +118,26 @@ pub fn coordinator_partition(node: &Node, topic: &str, name: &str) -> Option<Par
 #[must_use]
 pub fn share_state_of(node: &Node, key: &SharePartitionKey) -> Option<PartitionKey> {
     coordinator_partition(node, SHARE_STATE_TOPIC, &key.to_string())
+}
+
+/// Like [`share_state_of`], for any partition of one topic. Formats and hashes the rest of the key only once.
+pub fn share_states_of(
+    node: &Node,
+    group: &str,
+    topic: Uuid,
+) -> Option<impl Fn(i32) -> PartitionKey + use<>> {
+    let states = node.topic_named(SHARE_STATE_TOPIC)?;
+    let id = states.id;
+    let count = states.initial_partitions;
+    let prefix = java::hash_code(&format!("{group}:{topic}:"));
+    Some(move |partition: i32| {
+        let digits = partition.to_string();
+        let hash = prefix.wrapping_mul(31_u32.wrapping_pow(digits.len() as u32));
+        PartitionKey {
+            topic: id,
+            partition: partition_of_hash(hash.wrapping_add(java::hash_code(&digits)), count),
+        }
+    })
 }
 
 /// The partitions of a coordinators' topic that this broker leads.
@@ -163,6 +190,18 @@ pub fn send_request(
     node.send(node.identity.owner(key), Mesh::CoordinatorRequest { requester, key, request });
 }
 
+/// Like [`send_request`], for one of many requests that need no order among each other.
+pub fn send_request_paced(
+    node: &mut Node,
+    requester: Requester,
+    key: PartitionKey,
+    client: Client,
+    request: impl Into<AnyRequest>,
+) {
+    let request = Box::new(CoordinatorRequest { client, request: request.into() });
+    node.send_paced(node.identity.owner(key), Mesh::CoordinatorRequest { requester, key, request });
+}
+
 pub struct Coordinators {
     core: CoreId,
     hosts: Map<PartitionKey, Host>,
@@ -193,8 +232,7 @@ struct Host {
     state: State,
     /// The deadline of the coordinator's timer.
     timer: Mono,
-    /// The requests that wait for the log to be created, in arrival order.
-    early: Vec<(Requester, CoordinatorRequest)>,
+    queue: RequestQueue,
 }
 
 enum State {
@@ -228,8 +266,9 @@ impl Coordinators {
         assert!(self.dirty.is_empty(), "a pass ends with its writes");
         self.verifier.check();
         for host in self.hosts.values() {
-            let may_hold = matches!(host.state, State::Unloaded) && host.timer != Mono::NEVER;
-            assert!(may_hold || host.early.is_empty(), "early requests are never resumed");
+            let is_lent = matches!(&host.state, State::Serving(served) if served.coordinator().is_none());
+            let is_resumed = is_lent || host.timer != Mono::NEVER;
+            assert!(is_resumed || host.queue.is_empty(), "queued requests are never resumed");
             if let State::Serving(served) = &host.state {
                 served.journal.check();
             }
@@ -294,10 +333,7 @@ impl Coordinators {
                 State::Unloaded => {}
                 State::Loading(load) => load.deleted.extend_from_slice(topics),
                 State::Serving(served) => {
-                    let topics = Arc::clone(topics);
-                    served.act(turn, &self.view, move |coordinator, context, out| {
-                        coordinator.on_topics_deleted(context, &topics, out);
-                    });
+                    served.on_event(turn, &self.view, Event::TopicsDeleted(Arc::clone(topics)));
                     self.settle(turn, key);
                 }
             }
@@ -312,7 +348,7 @@ impl Coordinators {
             generation: 0,
             state: State::Unloaded,
             timer: Mono::NEVER,
-            early: Vec::new(),
+            queue: RequestQueue::default(),
         };
         self.hosts.insert(key, host);
         self.subscriptions.insert(token, key);
@@ -335,19 +371,22 @@ impl Coordinators {
         if let Some(host) = self.hosts.remove(&key) {
             self.subscriptions.remove(&host.token);
             turn.partitions.table.unwatch(internal_requester(self.core, host.token, 0), key);
+            host.queue.reject_all(turn);
         }
     }
 
-    /// Passes a request to its coordinator, or rejects it.
+    /// Passes a request to its coordinator, or rejects it. These checks hold only if the coordinator is not
+    /// busy.
     fn route(
         &mut self,
         turn: &mut Turn<'_>,
         requester: Requester,
         key: PartitionKey,
         incoming: CoordinatorRequest,
+        entries_count: usize,
     ) {
         match &incoming.request {
-            AnyRequest::Group(_) => self.handle_group_request(turn, requester, key, incoming),
+            AnyRequest::Group(_) => self.handle_group_request(turn, requester, key, incoming, entries_count),
             // Fail fast: no write can commit, and the sending broker's other verifications would queue behind
             // this one.
             AnyRequest::Transaction(transactions::Request::AddPartitions(_))
@@ -365,7 +404,7 @@ impl Coordinators {
                 self.list(turn, requester, key, incoming);
             }
             AnyRequest::Transaction(_) | AnyRequest::ShareState(_) => {
-                self.dispatch(turn, requester, key, incoming)
+                self.dispatch(turn, requester, key, incoming, entries_count)
             }
         }
     }
@@ -376,11 +415,8 @@ impl Coordinators {
         requester: Requester,
         key: PartitionKey,
         incoming: CoordinatorRequest,
+        entries_count: usize,
     ) {
-        // The checks below hold only for a request that is handled at once.
-        if let Some(served) = self.served(key).filter(|served| served.is_busy()) {
-            return served.queue(Queued { requester, incoming, is_verified: false });
-        }
         let AnyRequest::Group(request) = &incoming.request else { return };
         // Validate before writing: a rejected append also rolls back the later writes of other clients.
         let validation_error = match request {
@@ -413,7 +449,7 @@ impl Coordinators {
             }
             _ => {}
         }
-        self.dispatch(turn, requester, key, incoming);
+        self.dispatch(turn, requester, key, incoming, entries_count);
     }
 
     fn served(&mut self, key: PartitionKey) -> Option<&mut Served> {
@@ -437,11 +473,12 @@ impl Coordinators {
         requester: Requester,
         key: PartitionKey,
         incoming: CoordinatorRequest,
+        entries_count: usize,
     ) {
         let code = match self.hosts.get_mut(&key).map(|host| &mut host.state) {
-            // Only a verified commit gets here past the queue.
+            // Routing a marker has let a verified commit start a loan.
             Some(State::Serving(served)) if served.is_busy() => {
-                return served.queue(Queued { requester, incoming, is_verified: true });
+                return self.admit(turn, requester, key, incoming, true);
             }
             Some(State::Serving(served)) => {
                 if let AnyRequest::Transaction(request) = &incoming.request
@@ -449,7 +486,7 @@ impl Coordinators {
                 {
                     return self.awaiting_ids.push((requester, key, incoming));
                 }
-                served.handle_request(turn, &self.view, requester, incoming);
+                served.handle_request(turn, &self.view, requester, incoming, entries_count);
                 return self.settle(turn, key);
             }
             Some(State::Loading(_)) => ErrorCode::CoordinatorLoadInProgress,
@@ -461,7 +498,7 @@ impl Coordinators {
     /// Retries the requests that waited for a block of producer ids, whether or not it was allocated.
     pub fn on_producer_ids(&mut self, turn: &mut Turn<'_>) {
         for (requester, key, incoming) in std::mem::take(&mut self.awaiting_ids) {
-            self.dispatch(turn, requester, key, incoming);
+            self.admit(turn, requester, key, incoming, true);
         }
     }
 
@@ -473,7 +510,7 @@ impl Coordinators {
     ) {
         let response =
             AnyResponse::without_coordinator(turn.node, &incoming.request, incoming.client.version, code);
-        turn.node.send(requester.core, Mesh::Response { requester, response: response.into() });
+        turn.node.send_paced(requester.core, Mesh::Response { requester, response: response.into() });
     }
 
     /// Handles a response or a notification to `Issuer::Coordinator`.
@@ -489,7 +526,7 @@ impl Coordinators {
             }
             ShardResponse::ShareState(response) => {
                 if let Some(Host { state: State::Serving(served), .. }) = self.hosts.get_mut(&key) {
-                    served.on_share_state(turn, &self.view, row, *response);
+                    served.on_share_state(turn, &self.view, row, response);
                     self.settle(turn, key);
                 }
             }
@@ -549,12 +586,12 @@ impl Coordinators {
         }
         self.load(turn, key);
         self.settle(turn, key);
-        self.resume_early(turn, key);
     }
 
     /// Unloads the coordinator of a partition that this broker no longer leads.
     fn stop(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
+        host.queue.on_unloaded();
         match std::mem::replace(&mut host.state, State::Unloaded) {
             State::Unloaded => {}
             State::Loading(load) => turn.effects.free(load),
@@ -565,7 +602,7 @@ impl Coordinators {
         }
         self.fail_unverified(turn, key);
         self.arm(turn, key, Mono::NEVER);
-        self.resume_early(turn, key);
+        self.arm_for_queue(turn, key);
     }
 
     /// Continues loading a coordinator, and activates it when done.
@@ -589,7 +626,7 @@ impl Coordinators {
         }
         let Some(host) = self.hosts.get_mut(&key) else { return };
         let State::Loading(load) = &mut host.state else { return };
-        if load.replay_slice(turn.node.identity.slices.step_count) {
+        if load.replay_slice(turn, key, host.generation) {
             turn.node.metrics.deferred.load_slices += 1;
             self.arm(turn, key, turn.now.mono);
         } else if load.is_done() {
@@ -708,17 +745,16 @@ impl Coordinators {
         ];
         turn.effects.log(Level::Debug, "loaded coordinator", fields);
         let Load { epoch, end, coordinator, deleted, .. } = *load;
+        let coordinator = coordinator.expect("a load that is done has its coordinator");
         let timeout_ms = host.kind.write_timeout_ms(turn.node);
         let journal = Journal::new(host.kind.compression(turn.node), host.kind.limits(turn.node, key.topic));
         let token = turn.node.token(Issuer::Coordinator);
         self.subscriptions.insert(token, key);
         let identity = (key, host.generation, token);
         let mut served = Box::new(Served::new(identity, epoch, coordinator, journal, timeout_ms));
-        served.act(turn, &self.view, move |coordinator, context, out| coordinator.loaded(context, end, out));
+        served.on_event(turn, &self.view, Event::Loaded(end));
         if !deleted.is_empty() {
-            served.act(turn, &self.view, move |coordinator, context, out| {
-                coordinator.on_topics_deleted(context, &deleted, out);
-            });
+            served.on_event(turn, &self.view, Event::TopicsDeleted(deleted.into()));
         }
         host.state = State::Serving(served);
         self.settle(turn, key);
@@ -731,9 +767,7 @@ impl Coordinators {
             return;
         };
         if let State::Serving(served) = &mut host.state {
-            served.act(turn, &self.view, move |coordinator, context, out| {
-                coordinator.computed(context, computed, out)
-            });
+            served.on_event(turn, &self.view, Event::Computed(Box::new(computed)));
             self.settle(turn, key);
         }
     }
@@ -743,11 +777,10 @@ impl Coordinators {
         host.timer = Mono::NEVER;
         if let State::Serving(served) = &mut host.state {
             served.tick(turn, &self.view);
-            self.resume_queued(turn, key);
         }
         self.load(turn, key);
+        self.resume_queued(turn, key);
         self.settle(turn, key);
-        self.resume_early(turn, key);
     }
 
     /// Whether [`Self::finish`] has work to do in this pass.
@@ -773,12 +806,14 @@ impl Coordinators {
 
     /// Runs after each coordinator event: sends pending markers, schedules the append, and sets the timer.
     fn settle(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
-        let Some(Host { state: State::Serving(served), .. }) = self.hosts.get_mut(&key) else { return };
+        let Some(Host { state: State::Serving(served), queue, .. }) = self.hosts.get_mut(&key) else {
+            return self.arm_for_queue(turn, key);
+        };
         served.send_markers(turn, &self.view, &mut self.remote);
         if served.may_append(turn.now.mono) && !std::mem::replace(&mut served.is_dirty, true) {
             self.dirty.push(key);
         }
-        let deadline = served.deadline();
+        let deadline = served.deadline(!queue.is_empty());
         self.arm(turn, key, deadline);
     }
 

@@ -133,7 +133,7 @@ impl<T: InterBrokerRequest> Queues<T> {
             queue.push_back((requester, entry));
         } else {
             node.metrics.rejected.transaction_requests += 1;
-            node.send(
+            node.send_paced(
                 requester.core,
                 Mesh::Response { requester, response: entry.into_response(|_, _| None) },
             );
@@ -183,7 +183,7 @@ impl<T: InterBrokerRequest> Queues<T> {
             let response = entry.into_response(|topic, partition| {
                 ErrorCode::try_from(*codes?.get(&(topic.to_owned(), partition))?).ok()
             });
-            node.send(requester.core, Mesh::Response { requester, response });
+            node.send_paced(requester.core, Mesh::Response { requester, response });
         }
     }
 }

@@ -6,9 +6,9 @@ use std::ops::Bound;
 
 use coordinator::positions::{Cursor, Positions};
 
-use super::any::AnyCoordinator;
 use super::kind::CoordinatorKind;
 use super::{Coordinators, State};
+use crate::messages::coordinator::AnyCoordinator;
 use crate::messages::ids::PartitionKey;
 use crate::report::{CoordinatorCounts, GroupCount, GroupsFrom, PositionsFrom, Report};
 

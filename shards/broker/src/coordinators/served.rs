@@ -16,7 +16,7 @@ use coordinator::{Output, RequestId, Response, WriteId, share_state, transaction
 use protocol::{ErrorCode, LeaderEpoch, Map, Mono, Offset, ProducerId};
 use storage::producers::Origin;
 
-use super::any::{AnyCoordinator, AnyResponse, Context, Outputs};
+use super::any::{AnyResponse, Context, Event};
 use super::event_log::EventLog;
 use super::journal::{Deferred, Journal};
 use super::kind::CoordinatorKind;
@@ -24,14 +24,14 @@ use super::markers::PendingMarker;
 use super::markers::queue::MarkerQueue;
 use super::remote::Remote;
 use super::world::View;
-use super::{Coordinators, group_errors, internal_requester, persister, transaction_errors};
-use crate::messages::coordinator::{AnyRequest, ComputedWork, CoordinatorRequest};
+use super::{group_errors, internal_requester, persister, transaction_errors};
+use crate::messages::coordinator::{AnyCoordinator, AnyRequest, ComputedWork, CoordinatorRequest, Outputs};
 use crate::messages::ids::{PartitionKey, Requester, Token};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::turn::Turn;
-use lending::{Place, Queued};
+use lending::Place;
 
 /// The back-off after a failed write.
 const RETRY_MS: i64 = 100;
@@ -64,10 +64,12 @@ pub struct Served {
     pub is_dirty: bool,
     kind: CoordinatorKind,
     place: Place,
-    /// The requests that wait behind a large one, in arrival order.
-    queued: VecDeque<Queued>,
-    /// When a large request among `queued` may start.
+    /// The events that wait for a step or for the end of a loan, in arrival order.
+    events: VecDeque<Event>,
+    /// The end of the last pause between loans.
     resume_at: Mono,
+    /// The next work needs a loan, and waits for `resume_at`.
+    is_paused: bool,
     /// Identifies the coordinator in its outgoing requests.
     token: Token,
     pub markers: MarkerQueue,
@@ -79,8 +81,6 @@ pub struct Served {
     next: u64,
     /// Responses that wait only for their [`PendingRequest::not_before`].
     early: VecDeque<(Mono, Requester, AnyResponse)>,
-    /// Responses that wait only for a step, since one event has released many.
-    released: VecDeque<(Requester, AnyResponse)>,
     /// Appends back off until this time.
     retry_at: Mono,
     /// How long a response waits for its write.
@@ -113,9 +113,9 @@ impl Served {
             is_dirty: false,
             kind: coordinator.kind(),
             place: Place::Shard(coordinator),
-            queued: VecDeque::new(),
+            events: VecDeque::new(),
             resume_at: Mono(0),
-            released: VecDeque::new(),
+            is_paused: false,
             token,
             markers: MarkerQueue::default(),
             share_requests: Map::default(),
@@ -140,10 +140,27 @@ impl Served {
         view: &View,
         requester: Requester,
         incoming: CoordinatorRequest,
+        entries_count: usize,
     ) {
+        if entries_count > turn.node.identity.slices.inline_entries_count {
+            return self.lend_for_requests(turn, view, vec![(requester, incoming)]);
+        }
+        let number = self.register(turn, requester, &incoming);
+        self.act(turn, view, |coordinator, context, out| {
+            coordinator.request(context, number, &incoming.client, incoming.request, out);
+        });
+    }
+
+    /// Makes a request pending, and returns its number.
+    fn register(
+        &mut self,
+        turn: &Turn<'_>,
+        requester: Requester,
+        incoming: &CoordinatorRequest,
+    ) -> RequestId {
         let CoordinatorRequest { client, request } = incoming;
         let code = ErrorCode::NotCoordinator;
-        let (rejection, reads_committed) = match &request {
+        let (rejection, reads_committed) = match request {
             AnyRequest::Group(request) => {
                 let rejection = request
                     .may_wait()
@@ -157,10 +174,10 @@ impl Served {
             }
             AnyRequest::ShareState(_) => (None, false),
         };
-        let is_write = matches!(&request, AnyRequest::ShareState(request)
+        let is_write = matches!(request, AnyRequest::ShareState(request)
             if matches!(request.operation, share_state::Operation::Write(_)));
         let write_since = is_write.then_some(turn.now.mono);
-        let is_leave = matches!(&request, AnyRequest::Group(request) if request.is_consumer_leave());
+        let is_leave = matches!(request, AnyRequest::Group(request) if request.is_consumer_leave());
         let not_before = turn.now.mono.after_ms(if is_leave { LEAVE_RESPONSE_MS } else { 0 });
         self.next += 1;
         let number = RequestId(self.next);
@@ -175,12 +192,7 @@ impl Served {
                 not_before,
             },
         );
-        match (self.is_large(turn.node, &request), request) {
-            (true, AnyRequest::Group(request)) => self.lend(turn, view, number, client, request),
-            (_, request) => self.act(turn, view, move |coordinator, context, out| {
-                coordinator.request(context, number, &client, request, out);
-            }),
-        }
+        number
     }
 
     /// Reserves a producer id if the transaction coordinator may need one for the request or, with `None`,
@@ -200,16 +212,21 @@ impl Served {
         id.is_none() && turn.producer_ids.is_requested()
     }
 
-    /// Runs an event on the coordinator and applies its outputs.
-    pub fn act(
+    /// Logs an event of the host, within this coordinator's rate limits.
+    pub fn log(&mut self, turn: &mut Turn<'_>, event: LogEvent) {
+        turn.node.group_events.record(turn.now.wall, &event);
+        self.event_log.write(turn.now.mono, event, turn.effects);
+    }
+
+    /// Calls a coordinator that is on the shard, and applies its outputs.
+    fn act(
         &mut self,
         turn: &mut Turn<'_>,
         view: &View,
-        act: impl FnOnce(&mut AnyCoordinator, Context<'_>, &mut Outputs) + Send + 'static,
+        act: impl FnOnce(&mut AnyCoordinator, Context<'_>, &mut Outputs),
     ) {
-        let coordinator = match &mut self.place {
-            Place::Shard(coordinator) => coordinator,
-            Place::Job(loan) => return loan.events.push(Box::new(act)),
+        let Place::Shard(coordinator) = &mut self.place else {
+            unreachable!("a coordinator that is lent gets no work");
         };
         let context = Context { now: turn.now, view };
         let mut out = Outputs::default();
@@ -221,12 +238,22 @@ impl Served {
     }
 
     fn apply_all_outputs(&mut self, turn: &mut Turn<'_>, context: Context<'_>, mut out: Outputs) {
-        while let Some((rejected, code)) = match self.kind {
-            CoordinatorKind::Group => self.apply_outputs(turn, &mut out.groups, None),
-            CoordinatorKind::Transaction => self.apply_outputs(turn, &mut out.transactions, None),
-            CoordinatorKind::Share => self.apply_outputs(turn, &mut out.share_state, None),
-        } {
+        while let Some((rejected, code)) = self.apply_slice(turn, &mut out, None) {
             self.roll_back_coordinator(turn, context, rejected, code, &mut out);
+        }
+    }
+
+    /// [`Self::apply_outputs`] for the coordinator's kind.
+    fn apply_slice(
+        &mut self,
+        turn: &mut Turn<'_>,
+        out: &mut Outputs,
+        rejected: Option<(WriteId, ErrorCode)>,
+    ) -> Option<(WriteId, ErrorCode)> {
+        match self.kind {
+            CoordinatorKind::Group => self.apply_outputs(turn, &mut out.groups, rejected),
+            CoordinatorKind::Transaction => self.apply_outputs(turn, &mut out.transactions, rejected),
+            CoordinatorKind::Share => self.apply_outputs(turn, &mut out.share_state, rejected),
         }
     }
 
@@ -242,7 +269,7 @@ impl Served {
     ) {
         let dependents = match &mut self.place {
             Place::Shard(coordinator) => coordinator.on_rollback(context, from, out),
-            // No write is added during a loan, so a later rollback reaches further back.
+            // A loan adds no write after a rollback, so a later rollback reaches further back.
             Place::Job(loan) => return loan.rolled_back = Some((from, code)),
         };
         for number in dependents {
@@ -263,18 +290,14 @@ impl Served {
     /// Sends the markers that are ready.
     pub fn send_markers(&mut self, turn: &mut Turn<'_>, view: &View, remote: &mut Remote) {
         while let Some(number) = self.markers.send(turn.node, remote, turn.now.mono, self.token, self.epoch) {
-            self.act(turn, view, move |coordinator, context, out| {
-                coordinator.on_marker_written(context, number, out)
-            });
+            self.on_event(turn, view, Event::MarkerWritten(number));
         }
     }
 
     /// Handles a partition's response to a marker.
     pub fn on_marker_response(&mut self, turn: &mut Turn<'_>, view: &View, row: u32, code: ErrorCode) {
         if let Some(number) = self.markers.on_response(row, code, turn.now.mono) {
-            self.act(turn, view, move |coordinator, context, out| {
-                coordinator.on_marker_written(context, number, out)
-            });
+            self.on_event(turn, view, Event::MarkerWritten(number));
         }
     }
 
@@ -284,18 +307,16 @@ impl Served {
         turn: &mut Turn<'_>,
         view: &View,
         row: u32,
-        response: share_state::Response,
+        response: Box<share_state::Response>,
     ) {
         if let Some(number) = self.share_requests.remove(&row) {
-            self.act(turn, view, move |coordinator, context, out| {
-                coordinator.on_share_state(context, number, response, out)
-            });
+            self.on_event(turn, view, Event::ShareState(number, response));
         }
     }
 
     /// Drains `out`. If a write is too large for a batch, rejects it and all later outputs, and returns its
     /// id and error. With `rejected`, all outputs depend on a write that is rejected already.
-    fn apply_outputs<R: LogRecord + Send + 'static, A: Into<AnyResponse>>(
+    fn apply_outputs<R: LogRecord, A: Into<AnyResponse>>(
         &mut self,
         turn: &mut Turn<'_>,
         out: &mut Vec<Output<R, A>>,
@@ -306,13 +327,7 @@ impl Served {
         for output in out.drain(..) {
             match (output, rejected) {
                 (Output::Write(write), None) => {
-                    let taken = self.journal.write(turn.now.wall, &write);
-                    let Err(code) = taken else {
-                        if write.records.len() > turn.node.identity.slices.inline_entries_count {
-                            turn.effects.free(write);
-                        }
-                        continue;
-                    };
+                    let Err(code) = self.journal.write(turn.now.wall, &write) else { continue };
                     rejected = Some((write.id, group_errors::from_append_error(code)));
                     let event =
                         LogEvent::warn("coordinator records do not fit in a batch; rejecting the change")
@@ -343,10 +358,7 @@ impl Served {
                     self.defer(turn, Deferred::ShareState(number, request))
                 }
                 (Output::Prune(offset), None) => self.defer(turn, Deferred::Prune(offset)),
-                (Output::Log(event), None) => {
-                    turn.node.group_events.record(turn.now.wall, &event);
-                    self.event_log.write(turn.now.mono, event, turn.effects);
-                }
+                (Output::Log(event), None) => self.log(turn, event),
                 (
                     Output::WriteMarker(_) | Output::ShareState(..) | Output::Prune(_) | Output::Log(_),
                     Some(_),
@@ -409,16 +421,12 @@ impl Served {
         if turn.now.mono < not_before {
             return self.early.push_back((not_before, requester, response));
         }
-        // The outbox holds what this event has sent so far.
-        if !self.released.is_empty() || turn.node.outbox.len() >= turn.node.identity.slices.step_count {
-            return self.released.push_back((requester, response));
-        }
-        send(turn, requester, response);
+        send(turn, requester, response.into());
     }
 
     fn send_early(&mut self, turn: &mut Turn<'_>, upto: Mono) {
         while let Some((_, requester, response)) = self.early.pop_front_if(|(at, ..)| *at <= upto) {
-            send(turn, requester, response);
+            send(turn, requester, response.into());
         }
     }
 
@@ -466,7 +474,7 @@ impl Served {
     /// Releases the actions and responses whose writes are below the new high watermark.
     pub fn committed(&mut self, turn: &mut Turn<'_>, upto: Offset) {
         if let Some(last) = self.journal.committed(upto) {
-            self.commit_in_coordinator(last, upto);
+            self.commit_in_coordinator(turn, last, upto);
         }
         while let Some(action) = self.journal.due_action() {
             self.perform(turn, action);
@@ -476,9 +484,10 @@ impl Served {
         }
     }
 
-    fn commit_in_coordinator(&mut self, last: WriteId, upto: Offset) {
+    fn commit_in_coordinator(&mut self, turn: &mut Turn<'_>, last: WriteId, upto: Offset) {
+        let count_max = turn.node.identity.slices.inline_entries_count;
         match &mut self.place {
-            Place::Shard(coordinator) => coordinator.committed(last, upto),
+            Place::Shard(coordinator) => coordinator.committed(last, upto, count_max, turn.effects),
             Place::Job(loan) => loan.committed = Some((last, upto)),
         }
     }
@@ -519,15 +528,7 @@ impl Served {
             let code = group_errors::from_append_error(ErrorCode::RequestTimedOut);
             self.reject(turn, number, response, code);
         }
-        let count = self.released.len().min(turn.node.identity.slices.step_count);
-        for (requester, response) in self.released.drain(..count) {
-            send(turn, requester, response);
-        }
-        if self.coordinator_deadline() <= turn.now.mono {
-            // If no producer id is available yet, the next timeout check gets one.
-            self.awaits_id(turn, view, None);
-            self.act(turn, view, AnyCoordinator::tick);
-        }
+        self.advance(turn, view);
         turn.node.metrics.deferred.maintenance_slices +=
             u64::from(self.coordinator_deadline() <= turn.now.mono);
     }
@@ -536,26 +537,20 @@ impl Served {
         self.coordinator().map_or(Mono::NEVER, AnyCoordinator::deadline)
     }
 
-    /// When [`Self::tick`] has work next.
+    /// When [`Self::tick`] has work next or, if `has_requests`, a queued request can be handled.
     #[must_use]
-    pub fn deadline(&self) -> Mono {
-        if !self.released.is_empty() {
-            return Mono(0);
-        }
+    pub fn deadline(&self, has_requests: bool) -> Mono {
         // The end of the pass appends the batches of a dirty coordinator.
         let append = if self.journal.has_ready() && !self.is_dirty { self.retry_at } else { Mono::NEVER };
         let host = self.journal.deadline().min(self.markers.deadline()).min(self.event_log.deadline());
         let early = self.early.front().map_or(Mono::NEVER, |(at, ..)| *at);
-        self.coordinator_deadline().min(self.queue_deadline()).min(host).min(append).min(early)
+        self.work_deadline(has_requests).min(host).min(append).min(early)
     }
 
     /// Rejects all pending requests with NOT_COORDINATOR.
     pub fn stop(mut self, turn: &mut Turn<'_>) {
         self.event_log.end_window(turn.effects);
-        if let Place::Job(loan) = &self.place {
-            // The job returns with this request's rejection.
-            self.requests.remove(&loan.number);
-        }
+        self.abandon_loan(turn);
         while let Some((_, number, response)) = self.journal.pop_rolled_back(WriteId(0)) {
             self.reject(turn, number, response, ErrorCode::NotCoordinator);
         }
@@ -569,14 +564,10 @@ impl Served {
             }
         }
         self.send_early(turn, Mono::NEVER);
-        self.released.into_iter().for_each(|(requester, response)| send(turn, requester, response));
-        for Queued { requester, incoming, .. } in self.queued {
-            Coordinators::reject(turn, requester, &incoming, ErrorCode::NotCoordinator);
-        }
-        turn.effects.free(self.place);
+        turn.effects.free((self.place, self.events, self.markers));
     }
 }
 
-fn send(turn: &mut Turn<'_>, requester: Requester, response: AnyResponse) {
-    turn.node.send(requester.core, Mesh::Response { requester, response: response.into() });
+fn send(turn: &mut Turn<'_>, requester: Requester, response: ShardResponse) {
+    turn.node.send_paced(requester.core, Mesh::Response { requester, response });
 }

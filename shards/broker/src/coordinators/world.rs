@@ -57,6 +57,17 @@ impl View {
         }
     }
 
+    /// A copy for a job. It takes the unused producer id along, so that no other coordinator gets it.
+    #[must_use]
+    pub fn lend(&self) -> Self {
+        Self { fresh_producer_id: Cell::new(self.fresh_producer_id.take()), ..self.clone() }
+    }
+
+    #[must_use]
+    pub fn inline_entries_count(&self) -> usize {
+        self.settings.slices.inline_entries_count
+    }
+
     /// Refreshes the view after the node has applied a metadata update.
     pub fn publish(&mut self, node: &Node, published: &MetadataUpdate) {
         self.image = Arc::clone(&node.image);

@@ -1,15 +1,19 @@
 //! Requests to the coordinators, and the results of their jobs.
 
-use coordinator::messages::Client;
+use std::collections::VecDeque;
+
+use coordinator::messages::{Client, Kind};
 use coordinator::work::Computed;
-use coordinator::{Groups, Output, Record, Request, Response, share_state, transactions};
-use protocol::client::offset_commit::{OffsetCommitRequest, OffsetCommitResponseTopic};
+use coordinator::{
+    Groups, Output, Record, Request, Response, ShareStates, Transactions, WriteId, share_state, transactions,
+};
 use protocol::wire::DecodeError;
-use protocol::{Offset, ProducerId};
+use protocol::{ErrorCode, Offset, ProducerId};
 use storage::SegmentId;
 
 use super::ids::{PartitionKey, Requester};
 use super::io::IoResult;
+use super::partition::ShardResponse;
 
 pub struct CoordinatorRequest {
     pub client: Client,
@@ -96,19 +100,63 @@ pub struct DecodedGroups {
     pub includes_operations: bool,
 }
 
-/// An OffsetCommit without its unknown and unauthorized partitions, and the results of those.
-pub struct CheckedCommit {
-    pub request: OffsetCommitRequest<'static>,
-    pub rejected: Vec<OffsetCommitResponseTopic<'static>>,
+/// A request with many partitions or transactional ids, after its authorization.
+pub enum CheckedRequest {
+    /// The results of the unknown and unauthorized partitions, and the request for the others.
+    Group(Option<Response>, Option<Request>),
+    /// For each transactional id the request, or the response if it has failed.
+    Transactions(Vec<Result<transactions::Request, transactions::Response>>),
+    /// It repeats so much that its connection is closed.
+    Excessive,
 }
 
-/// A group coordinator that a job has borrowed for a large request (`coordinators/lending.rs`).
-pub struct ReturnedGroups {
+/// A coordinator of any kind (`coordinators/any.rs`).
+pub enum AnyCoordinator {
+    Groups(Box<Groups>),
+    Transactions(Box<Transactions>),
+    Share(Box<ShareStates>),
+}
+
+/// A coordinator fills only the list of its own kind.
+#[derive(Default)]
+pub struct Outputs {
+    pub groups: Vec<Output>,
+    pub transactions: Vec<transactions::Output>,
+    pub share_state: Vec<share_state::Output>,
+}
+
+/// The writes from `first` to `last`, on their way through the log.
+pub struct Batch<B> {
+    pub first: WriteId,
+    pub last: WriteId,
+    pub kind: Kind,
+    pub body: B,
+}
+
+/// The writes that a job has encoded.
+#[derive(Default)]
+pub struct EncodedWrites {
+    pub batches: VecDeque<Batch<Vec<u8>>>,
+    /// The last write in `batches`.
+    pub last: WriteId,
+    /// The write after that, if it does not fit in a batch.
+    pub rejected: Option<(WriteId, ErrorCode)>,
+}
+
+/// A coordinator that a job has borrowed (`coordinators/served/lending.rs`).
+pub struct ReturnedCoordinator {
     pub key: PartitionKey,
+    /// As in [`LoadedChunk`].
     pub generation: u32,
-    pub groups: Box<Groups>,
-    pub outputs: Vec<Output>,
-    pub requester: Requester,
-    /// The response if the coordinator was unloaded meanwhile.
-    pub rejection: Response,
+    pub coordinator: AnyCoordinator,
+    pub result: LoanResult,
+}
+
+#[derive(Default)]
+pub struct LoanResult {
+    /// One slice for each step. The records of its writes are in `encoded`.
+    pub outputs: VecDeque<Outputs>,
+    pub encoded: EncodedWrites,
+    /// The responses if the coordinator was unloaded meanwhile.
+    pub rejections: Vec<(Requester, ShardResponse)>,
 }

@@ -20,7 +20,7 @@ use storage::{Disk, DiskSpace, Loaded, SegmentId};
 
 use super::audit::Decisions;
 use super::checkpoint::CheckpointTable;
-use super::coordinator::{CheckedCommit, ComputedWork, DecodedGroups, LoadedChunk, ReturnedGroups};
+use super::coordinator::{CheckedRequest, ComputedWork, DecodedGroups, LoadedChunk, ReturnedCoordinator};
 use super::fetch_session::NewSession;
 use super::ids::{PartitionKey, RequestRef, Token};
 use super::io::IoResult;
@@ -64,6 +64,8 @@ pub enum JobQueue {
     Probe(Option<u16>),
 }
 
+pub type EncodedBody = Result<Box<[u8]>, EncodeError>;
+
 /// The result of a job, with the context needed to route it.
 pub enum JobResult {
     /// SCRAM's salted password for the link that authenticates on this connection.
@@ -76,7 +78,9 @@ pub enum JobResult {
     AuthenticationStep(Box<AuthenticationStep>),
     Validated(Vec<ValidatedBatch>),
     /// An encoded response body.
-    ResponseBody(RequestRef, Result<Box<[u8]>, EncodeError>),
+    ResponseBody(RequestRef, EncodedBody),
+    /// Likewise, with the decisions about what the client may see.
+    AuthorizedBody(RequestRef, Box<(EncodedBody, Decisions)>),
     ReadOnly(RequestRef, ApiKey, Box<ReadOnlyResult>),
     /// A request for many partitions was decoded and authorized.
     Planned(RequestRef, Box<Planned>),
@@ -85,8 +89,9 @@ pub enum JobResult {
     NewSession(RequestRef, Box<NewSession>),
     /// Whether a large request may be forwarded unchanged.
     ForwardChecked(RequestRef, bool),
-    /// A large OffsetCommit was decoded and authorized; `None` if it is malformed.
-    CommitChecked(RequestRef, Option<Box<(CheckedCommit, Decisions)>>),
+    /// A large request of this version for a coordinator was decoded and authorized; `None` if it is
+    /// malformed.
+    CommitChecked(RequestRef, Option<Box<(CheckedRequest, i16, Decisions)>>),
     /// A large request about groups was decoded; none if it is invalid.
     GroupsDecoded(RequestRef, Option<Box<DecodedGroups>>),
     SecurityValidated(Box<SecurityVerdicts>),
@@ -128,7 +133,7 @@ pub enum JobResult {
     CheckpointsWritten(u16, IoResult<bool>, CheckpointTable),
     CoordinatorLoaded(Box<LoadedChunk>),
     CoordinatorComputed(Box<ComputedWork>),
-    CoordinatorReturned(Box<ReturnedGroups>),
+    CoordinatorReturned(Box<ReturnedCoordinator>),
     Quorum(Box<QuorumJobResult>),
     /// The result is ignored.
     Untracked,

@@ -36,6 +36,8 @@ pub enum Mesh {
         key: PartitionKey,
         request: Box<CoordinatorRequest>,
     },
+    /// The connection of this request has closed. Its queued reads get an error at once.
+    CancelGroupReads(Requester),
     /// From a core to itself, to be batched into an AddPartitionsToTxn to another broker.
     RemoteVerification {
         requester: Requester,

@@ -61,6 +61,8 @@ pub enum Timer {
     RetryShareState(u32),
     /// Continues ListGroups and ListTransactions.
     Listings,
+    /// Sends the next messages of a burst.
+    PacedMessages,
     /// The deadline of a pending client request.
     Request(RequestRef),
     /// Continues a fetch of thousands of partitions.
@@ -75,7 +77,9 @@ pub enum Timer {
     Wakeups,
     /// The next deadline of a share-partition: a lock, a retry, or the end of its idle time.
     SharePartition(Token),
-    /// The deadline of a ShareFetch that waits on this shard's partitions.
+    /// Serves the next of many share-partitions.
+    SharePartitions,
+    /// The deadline of a ShareFetch that waits on this shard's partitions, or the next step of a wide one.
     ShareFetch(FetchId),
     /// The deadline of a ShareFetch that waits for idle shards.
     ShareWait(Holder),

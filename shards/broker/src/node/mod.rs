@@ -20,6 +20,7 @@ pub mod moves;
 pub mod newest;
 pub mod old_clients;
 pub mod owners;
+mod paced;
 pub mod quotas;
 pub mod reconfigure;
 pub mod recovery_progress;
@@ -344,6 +345,8 @@ pub struct Node {
     pub metrics: Metrics,
     /// Messages to other cores or to this one. The shard drains them after every event.
     pub outbox: VecDeque<(CoreId, Mesh)>,
+    /// Messages that wait for a step (`paced.rs`).
+    paced: VecDeque<(CoreId, Mesh)>,
     pub pending_moves: Vec<PendingMove>,
     pub scattered: moves::Scattered,
     /// The shards that the watchdog has found stuck. They get no requests.
@@ -401,6 +404,7 @@ impl Node {
             slow_disk: SlowDisk::default(),
             group_events: group_events::GroupEvents::default(),
             outbox: VecDeque::new(),
+            paced: VecDeque::new(),
             pending_moves: Vec::new(),
             scattered: moves::Scattered::default(),
             stuck_shards: Vec::new(),

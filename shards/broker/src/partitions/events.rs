@@ -133,6 +133,7 @@ impl Partitions {
             | JobResult::NewSession(..)
             | JobResult::ForwardChecked(..)
             | JobResult::CommitChecked(..)
+            | JobResult::AuthorizedBody(..)
             | JobResult::CoordinatorReturned(_)
             | JobResult::GroupsDecoded(..)
             | JobResult::SecurityValidated(_)
@@ -189,6 +190,8 @@ impl Partitions {
             | Timer::Unmute(_)
             | Timer::ConnectionMove
             | Timer::Coordinator(_)
+            | Timer::PacedMessages
+            | Timer::SharePartitions
             | Timer::RetryShareState(_)
             | Timer::SharePartition(_)
             | Timer::ShareFetch(_)

@@ -276,6 +276,10 @@ impl Shard {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.handle_request(&mut turn, requester, key, *request);
             }
+            Mesh::CancelGroupReads(requester) => {
+                let (coordinators, mut turn) = self.coordinators(now, effects);
+                coordinators.cancel_reads(&mut turn, requester);
+            }
             Mesh::RemoteVerification { requester, broker, transaction } => {
                 self.coordinators.remote.push_verification(&mut self.node, requester, broker, *transaction);
             }

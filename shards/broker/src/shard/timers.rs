@@ -49,6 +49,10 @@ impl Shard {
                 let (shares, mut turn) = self.shares(now, effects);
                 shares.on_partition_due(&mut turn, token);
             }
+            Timer::SharePartitions => {
+                let (shares, mut turn) = self.shares(now, effects);
+                shares.serve_slice(&mut turn);
+            }
             Timer::CheckpointRetry(dir) => self.dirs.retry(now.mono, &mut self.node, dir, effects),
             Timer::ShareWait(holder) => {
                 let (shares, mut turn) = self.shares(now, effects);
@@ -71,6 +75,7 @@ impl Shard {
                 }
             }
             Timer::Tiered => self.with_tiered(now, effects, Tiered::on_timer),
+            Timer::PacedMessages => self.node.continue_paced(),
             Timer::Listings => {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.continue_listings(&mut turn);
@@ -95,7 +100,7 @@ impl Shard {
 /// What a slow request names as its cause, if it has waited for this step.
 pub(super) fn task_of(timer: Timer) -> Task {
     match timer {
-        Timer::Coordinator(_) | Timer::Listings => Task::Coordinators,
+        Timer::Coordinator(_) | Timer::Listings | Timer::PacedMessages => Task::Coordinators,
         Timer::StaleConfigs | Timer::StaleReplicas => Task::Metadata,
         Timer::Wakeups | Timer::WideFetch(_) | Timer::WideRequests => Task::Requests,
         _ => Task::Timers,

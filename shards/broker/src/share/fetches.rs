@@ -14,6 +14,7 @@ use protocol::{ErrorCode, Mono};
 
 use super::partition::Attempt;
 use super::source::Origin;
+use super::visits::Visit;
 use super::{Shares, respond};
 use crate::messages::ids::{PartitionKey, Requester, Token};
 use crate::messages::share::{Demand, FetchId, FetchRequest, Records, ShareResponse, WAITING_ROWS_COUNT_MAX};
@@ -24,13 +25,8 @@ use crate::turn::Turn;
 /// Otherwise a client that does not wait would never get cold records.
 const BUSY_GRACE_MS: i64 = 500;
 const BUSY_POLL_MS: i64 = 5;
-/// The longest wait of a fetch that has a partition whose log is being created.
-const NEW_LOG_POLL_MS: i64 = 20;
 /// How long a woken probe's request has to acquire the records, before the next pending fetch is served.
 pub const PROBE_RETURN_MS: i64 = 2;
-/// A fetch tries no more partitions once this many of them have log reads in flight, since those reads will
-/// return records.
-const READS_COUNT_MAX: usize = 4;
 
 pub struct PendingFetch {
     requester: Requester,
@@ -46,62 +42,20 @@ pub struct PendingFetch {
     deadline_max: Mono,
 }
 
-type Results = Vec<(PartitionKey, Result<Records, ErrorCode>)>;
+pub type Results = Vec<(PartitionKey, Result<Records, ErrorCode>)>;
 
 impl Shares {
-    pub(super) fn fetch(&mut self, turn: &mut Turn<'_>, requester: Requester, request: FetchRequest) {
-        let FetchRequest {
-            id,
-            group,
-            generation,
-            partitions: keys,
-            mut demand,
-            mut deadline,
-            is_probe,
-            watcher,
-        } = request;
-        let mut results = Results::new();
-        let mut partitions = Vec::new();
-        let mut reads_count = 0;
-        let mut failed = Vec::new();
-        let mut awaits_log = false;
-        for &key in keys.iter() {
-            if reads_count == READS_COUNT_MAX {
-                break;
-            }
-            let attempt = self.open(turn, &group, key).and_then(|partition| {
-                let attempt = partition.fetch(turn, &demand, generation, is_probe);
-                let tokens = if attempt.is_ok() { &mut partitions } else { &mut failed };
-                tokens.push(partition.origin.token);
-                reads_count += usize::from(partition.source.is_reading());
-                attempt
-            });
-            match attempt {
-                Ok(Attempt::Nothing | Attempt::TooFew) => {}
-                Ok(Attempt::Ready) => {
-                    partitions.into_iter().chain(failed).for_each(|token| self.settle(turn, token));
-                    return respond(turn, requester, ShareResponse::Ready);
-                }
-                Err(_) if turn.partitions.is_awaited_empty(turn.now.mono, turn.node, key) => {
-                    // No share-partition can wake the fetch yet.
-                    awaits_log = true;
-                    deadline = deadline.min(turn.now.mono.after_ms(NEW_LOG_POLL_MS));
-                }
-                Err(error) => results.push((key, Err(error))),
-                Ok(Attempt::Records(records)) => {
-                    let has_room = demand.subtract(&records);
-                    results.push((key, Ok(records)));
-                    if !has_room {
-                        break;
-                    }
-                }
-            }
-        }
+    /// Ends a fetch's visit. If it has no records, it waits for them unless `may_wait` is false.
+    pub(super) fn wait_or_respond(&mut self, turn: &mut Turn<'_>, visit: Visit, may_wait: bool) {
+        let Visit { requester, request, results, healthy: partitions, awaits_log, .. } = visit;
+        let FetchRequest { id, generation, partitions: keys, demand, deadline, is_probe, watcher, .. } =
+            request;
         if let Some(session) = watcher.filter(|_| partitions.len() == keys.len()) {
             self.watch(turn, session, &partitions);
         }
         let now = turn.now.mono;
-        let may_wait = (awaits_log || !partitions.is_empty())
+        let may_wait = may_wait
+            && (awaits_log || !partitions.is_empty())
             && results.len() <= WAITING_ROWS_COUNT_MAX
             && results.iter().all(|(_, result)| result.is_err());
         if may_wait && (deadline > now || self.is_any_busy(now, &partitions)) {
@@ -111,7 +65,6 @@ impl Shares {
             let timer_at = deadline.max(now.after_ms(1));
             turn.node.timers.insert(timer_at, Timer::ShareFetch(id));
             let deadline_max = timer_at.after_ms(BUSY_GRACE_MS);
-            let partitions = partitions.clone();
             let healthy_count = partitions.len();
             let errors = results;
             let fetch = PendingFetch {
@@ -128,9 +81,6 @@ impl Shares {
             self.fetches.insert(id, fetch);
         } else {
             respond(turn, requester, ShareResponse::Fetched(results));
-        }
-        for token in partitions.into_iter().chain(failed) {
-            self.serve(turn, token);
         }
     }
 
@@ -201,8 +151,12 @@ impl Shares {
         self.cancel_fetch(turn, id);
     }
 
-    /// Handles a fetch's deadline: the fetch acquires any available records, even below `MinBytes`.
+    /// Handles a fetch's next step, or its deadline: the fetch then acquires any available records, even
+    /// below `MinBytes`.
     pub fn on_fetch_due(&mut self, turn: &mut Turn<'_>, id: FetchId) {
+        if let Some(visit) = self.visits.remove(&id) {
+            return self.continue_visit(turn, visit);
+        }
         let now = turn.now.mono;
         // The timer may be that of an earlier fetch of the same request.
         let Some(fetch) = self.fetches.get_mut(&id).filter(|fetch| fetch.timer_at <= now) else { return };
@@ -223,6 +177,7 @@ impl Shares {
     }
 
     pub(super) fn cancel_fetch(&mut self, turn: &mut Turn<'_>, id: FetchId) {
+        self.cancel_visit(turn, id);
         self.complete(turn, id, ShareResponse::Fetched(Vec::new()));
     }
 

@@ -5,7 +5,8 @@
 //! share coordinator, `fetches` queues the requests that wait for records, and `dead_letters` writes rejected
 //! records to their topic. This module knows no connection and no encoding of a client's request. `stored`
 //! handles a state that an administrator has replaced.
-//! `watches` and `waits` let a fetch skip the shards whose share-partitions are idle.
+//! `visits` takes a fetch through its share-partitions. `watches` and `waits` let it skip the shards whose
+//! share-partitions are idle.
 //!
 //! Invariants:
 //! - a share-partition is loaded by its first fetch, and only while this broker leads the partition;
@@ -18,10 +19,12 @@ mod sessions;
 mod settings;
 mod source;
 mod stored;
+mod visits;
 mod waits;
 mod watches;
 pub mod window;
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -44,6 +47,7 @@ use partition::SharePartition;
 use sessions::{Closed, Sessions};
 use settings::SettingsCache;
 use source::Origin;
+use visits::Visit;
 use waits::PendingWait;
 use watches::SessionWatch;
 
@@ -60,6 +64,10 @@ pub struct Shares {
     topics: Map<Uuid, Set<Token>>,
     partitions: Map<Token, Box<SharePartition>>,
     fetches: Map<FetchId, PendingFetch>,
+    /// The wide fetches that continue in a step.
+    visits: Map<FetchId, Visit>,
+    /// Share-partitions that are served in a step.
+    unserved: VecDeque<Token>,
     watches: Map<Holder, SessionWatch>,
     waits: Map<Holder, PendingWait>,
     /// Share-partitions that write or verify their state at the end of the pass.
@@ -260,13 +268,14 @@ impl Shares {
             }
         }
         let tokens = delta.topics.iter().filter_map(|topic| self.topics.get(&topic.topic.id)).flatten();
-        for origin in tokens.map(|token| self.partitions[token].origin).collect::<Vec<_>>() {
-            let error = match turn.node.image.partition(origin.key.topic, origin.key.partition) {
-                Some(it) if it.leader == turn.node.identity.id && it.leader_epoch == origin.epoch => continue,
-                Some(_) => ErrorCode::NotLeaderOrFollower,
-                None => ErrorCode::UnknownTopicOrPartition,
-            };
-            self.unload(turn, origin.token, error);
+        let tokens = Vec::from_iter(tokens.copied());
+        let is_wide = tokens.len() > turn.node.identity.slices.inline_entries_count;
+        for token in tokens {
+            if is_wide {
+                self.serve_later(turn, token);
+            } else {
+                self.unload_if_ended(turn, token);
+            }
         }
         changed.into_iter().for_each(|token| self.serve(turn, token));
     }
@@ -383,6 +392,17 @@ impl Shares {
         }
     }
 
+    /// Unloads a share-partition if its leader epoch has ended.
+    fn unload_if_ended(&mut self, turn: &mut Turn<'_>, token: Token) {
+        let Some(origin) = self.partitions.get(&token).map(|partition| partition.origin) else { return };
+        let error = match turn.node.image.partition(origin.key.topic, origin.key.partition) {
+            Some(it) if it.leader == turn.node.identity.id && it.leader_epoch == origin.epoch => return,
+            Some(_) => ErrorCode::NotLeaderOrFollower,
+            None => ErrorCode::UnknownTopicOrPartition,
+        };
+        self.unload(turn, token, error);
+    }
+
     /// Drops a share-partition. The requests that wait on it get the error.
     fn unload(&mut self, turn: &mut Turn<'_>, token: Token, error: ErrorCode) {
         self.fail_fetches(turn, token, error);
@@ -404,16 +424,23 @@ impl Shares {
     fn release(&mut self, turn: &mut Turn<'_>, group: &str, holder: Holder, is_last: bool) {
         self.remove_watch(turn, holder);
         self.end_wait(turn, holder, ShareResponse::Fetched(Vec::new()));
+        self.abort_visits(turn, holder);
+        let own = self.fetches.iter().filter(|(_, fetch)| fetch.demand.holder == holder);
+        for id in Vec::from_iter(own.map(|(id, _)| *id)) {
+            self.abort_fetch(turn, id);
+        }
         let tokens: Vec<Token> = self.groups.get(group).into_iter().flat_map(Map::values).copied().collect();
+        let is_wide = tokens.len() > turn.node.identity.slices.inline_entries_count;
         for token in tokens {
             let Some(partition) = self.partitions.get_mut(&token) else { continue };
             partition.is_abandoned |= is_last;
-            partition.window.release_all(turn.now.mono, holder, &partition.settings.limits);
-            let own = partition.fetches.iter().filter(|id| self.fetches[*id].demand.holder == holder);
-            for id in own.copied().collect::<Vec<_>>() {
-                self.abort_fetch(turn, id);
+            let has_released =
+                partition.window.release_all(turn.now.mono, holder, &partition.settings.limits);
+            if has_released || !is_wide {
+                self.settle(turn, token);
+            } else if partition.is_abandoned {
+                self.serve_later(turn, token);
             }
-            self.settle(turn, token);
         }
     }
 }

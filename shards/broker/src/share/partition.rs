@@ -56,6 +56,8 @@ pub struct SharePartition {
     pub is_abandoned: bool,
     /// It is listed for a write at the end of the pass.
     pub is_listed: bool,
+    /// It is listed to be served in a step.
+    pub is_unserved: bool,
     /// When a request last arrived, was served or completed.
     pub used_at: Mono,
     stage: Stage,
@@ -107,6 +109,7 @@ impl SharePartition {
             watchers: Watchers::default(),
             is_abandoned: false,
             is_listed: false,
+            is_unserved: false,
             stage: Stage::Unloaded,
             stored: StoredState::new(),
             queued: Vec::new(),

@@ -300,10 +300,12 @@ impl Window {
     }
 
     /// Releases the records of a closed session. Its locks end now, so that they expire if a write is rolled
-    /// back.
-    pub fn release_all(&mut self, now: Mono, holder: Holder, limits: &Limits) {
+    /// back. Returns whether it had any.
+    pub fn release_all(&mut self, now: Mono, holder: Holder, limits: &Limits) -> bool {
+        let mut has_any = false;
         for range in &mut self.ranges {
             if matches!(range.state, State::Acquired { holder: other, .. } if other == holder) {
+                has_any = true;
                 range.state = State::Acquired { holder, until: now };
                 if range.pending == Pending::None {
                     range.release(limits);
@@ -311,6 +313,7 @@ impl Window {
                 }
             }
         }
+        has_any
     }
 
     /// Releases the records whose locks have ended, and returns their count.

@@ -350,6 +350,8 @@ fn heartbeats_that_await_the_assignor_fail_when_the_coordinator_moves() {
         ..Default::default()
     };
     let waiting = rig.send(1, &request);
+    // This job prepares the assignment, and the next one computes it.
+    rig.run_job(0);
     rig.pass(5);
     assert!(rig.take_response(waiting).is_none(), "so many partitions take a while");
     lead(&mut rig, 2, 6);
@@ -598,7 +600,10 @@ fn heartbeat_that_waits_for_the_assignor_is_rejected_with_its_write() {
             topic_partitions: Some(Vec::new()),
             ..Default::default()
         };
-        assert_eq!(rig.request(1, &request).error_code, code.code());
+        let sent = rig.send(1, &request);
+        // This job prepares the assignment, and the next one computes it.
+        rig.run_job(0);
+        assert_eq!(rig.take_response(sent).map(|response| response.error_code), Some(code.code()));
         let line = match is_too_large {
             true => {
                 "coordinator records do not fit in a batch; rejecting the change id=a partition=__consumer_offsets-1"

@@ -23,6 +23,7 @@ mod file_order;
 mod groups;
 mod idle_cost;
 mod idle_fetches;
+mod large_groups;
 mod large_requests;
 mod later_fixes;
 mod leaderless;

@@ -168,8 +168,7 @@ impl Group {
             State::Stable if self.protocol == self.choose_protocol() => {
                 let old_id = old_id.to_owned();
                 let new_id = member_id.to_owned();
-                let replaced = Replaced { old_id, new_id, generation: self.generation, old };
-                step.records.push((self.record(step.name), Some(Box::new(replaced))));
+                step.replaced.push(Replaced { old_id, new_id, generation: self.generation, old });
                 let Some((request_id, version)) = self.end_wait_for_join(member_id) else { return };
                 let mut response = self.joined(member_id);
                 // Before v9 there is no `skip_assignment`, so the response hides that the member is the

@@ -18,6 +18,8 @@ mod join;
 mod members;
 mod rebalance;
 mod record;
+mod restart;
+mod size;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,11 +31,14 @@ use protocol::client::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use protocol::group::group_metadata::{GroupMetadataKey, GroupMetadataValue};
 use protocol::{ErrorCode, Mono, Now, Rng, Timestamp};
 
+pub(crate) use restart::restart_members;
+pub(crate) use size::member_entries_count;
+
 use crate::checks;
 use crate::events::{Cause, MemberFields};
 use crate::groups::{self, Before, Groups, World};
 use crate::log::LogEvent;
-use crate::messages::{Client, Output, RequestId, Response};
+use crate::messages::{Client, Kind, Output, RequestId, Response};
 use crate::offsets::{Access, Retention};
 use crate::record::Record;
 use crate::settings::Settings;
@@ -138,8 +143,9 @@ struct Step<'a> {
     name: &'a str,
     now: Now,
     settings: &'a Settings,
-    /// A record has rollback state if it can be undone without a rebalance.
-    records: Vec<(Record, Option<Box<Replaced>>)>,
+    records: Vec<Record>,
+    /// The static members that were replaced in a stable group. One record stores them all.
+    replaced: Vec<Replaced>,
     /// Responses and log events.
     outputs: Vec<Output>,
 }
@@ -174,14 +180,25 @@ fn act<T>(
     event: impl FnOnce(&mut Group, &mut Step<'_>) -> T,
 ) -> Option<T> {
     let Some(groups::Group::Classic(group)) = groups.group_mut(name) else { return None };
-    let mut step =
-        Step { name, now: world.now, settings: world.settings, records: Vec::new(), outputs: Vec::new() };
+    let mut step = Step {
+        name,
+        now: world.now,
+        settings: world.settings,
+        records: Vec::new(),
+        replaced: Vec::new(),
+        outputs: Vec::new(),
+    };
     let result = event(group, &mut step);
-    let Step { records, outputs, .. } = step;
-    for (record, replaced) in records {
-        groups.put_applied(record, Before::ClassicWrite(name.into(), replaced));
+    let Step { records, replaced, outputs, .. } = step;
+    let with_replaced = (!replaced.is_empty()).then(|| group.record(name));
+    for record in records {
+        groups.put_applied(record, Before::ClassicWrite(name.into(), None));
     }
     groups.write(Vec::new(), out);
+    if let Some(record) = with_replaced {
+        let undo = replaced.into_iter().map(|it| Before::ClassicWrite(name.into(), Some(Box::new(it))));
+        groups.emit_write(Kind::Plain, vec![record], undo.collect(), out);
+    }
     out.extend(outputs);
     Some(result)
 }

@@ -98,7 +98,7 @@ impl Group {
         self.pending_syncs.clear();
         if self.members.is_empty() {
             self.enter(State::Empty, step);
-            step.records.push((self.record(step.name), None));
+            step.records.push(self.record(step.name));
             self.log_completion(step);
             return;
         }
@@ -232,7 +232,7 @@ impl Group {
                     member.assignment = given.assignment.into_owned();
                 }
             }
-            step.records.push((self.record(step.name), None));
+            step.records.push(self.record(step.name));
             self.enter(State::Stable, step);
             self.log_completion(step);
             self.respond_to_syncs(ErrorCode::None, step);

@@ -148,7 +148,7 @@ pub fn maybe_assign(groups: &mut Groups, world: &World<'_>, name: &str) -> Optio
     let assignor = Assignor::named(group.assignor(&world.settings.consumer_assignors)).unwrap_or_default();
     let partitions_count: i32 = spec.topics.values().sum();
     let subscriptions_count: usize = spec.members.iter().map(|member| 1 + member.topics.len()).sum();
-    if subscriptions_count + partitions_count as usize > world.settings.slices.assignment_size_max {
+    if world.settings.slices.is_large_assignment(subscriptions_count + partitions_count as usize) {
         let assigning = groups.next_assigning();
         group_mut(groups, name).assigning = Some(assigning);
         return Some(Task::Assign { assignor, spec, epoch, job: assigning.job });

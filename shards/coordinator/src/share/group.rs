@@ -119,6 +119,17 @@ impl Group {
         self.partitions.as_ref().unwrap_or(&NONE)
     }
 
+    /// For each topic that may have state, its partitions as far as they are recorded.
+    pub(crate) fn state_partitions_counts(&self) -> impl Iterator<Item = usize> {
+        let StatePartitions { initializing, initialized, .. } = self.partitions();
+        initialized.values().chain(initializing.values()).map(|(_, partitions)| partitions.len())
+    }
+
+    /// Whether a heartbeat need not look for partitions to initialize or assign.
+    pub(crate) fn is_checked(&self, world: &groups::World<'_>) -> bool {
+        self.is_target_checked && self.initialized_at == Some(world.topics.version())
+    }
+
     /// The names of the subscribed topics, sorted.
     pub(super) fn subscribed_topics(&self) -> impl Iterator<Item = &str> {
         self.topics.0.keys().map(String::as_str)

@@ -292,7 +292,7 @@ fn maybe_assign(groups: &mut Groups, world: &World<'_>, name: &str, interval_ms:
     }
     let partitions_count: usize = spec.partitions.values().map(BTreeSet::len).sum();
     let subscriptions_count: usize = spec.members.iter().map(|member| 1 + member.topics.len()).sum();
-    if partitions_count + subscriptions_count > world.settings.slices.assignment_size_max {
+    if world.settings.slices.is_large_assignment(partitions_count + subscriptions_count) {
         let assigning = groups.next_assigning();
         groups.known_mut::<Group>(name).assigning = Some(assigning);
         let task = Task::AssignShare { spec, epoch, job: assigning.job };

@@ -299,6 +299,16 @@ pub fn forget_topics(
 }
 
 impl Groups {
+    /// The entries that [`Self::on_share_state`] handles. The last response in flight continues or finishes
+    /// its operation.
+    #[must_use]
+    pub fn share_state_entries_count(&self, world: &World<'_>, number: u64) -> usize {
+        let operation = self.share_operations.by_number.range(..=number).next_back().map(|(_, it)| it);
+        let Some(operation) = operation.filter(|it| it.answered_count + 1 == it.sent_count) else { return 0 };
+        let state_count = self.group(&operation.group).map_or(0, |group| group.state_entries_count(world));
+        operation.requests.len() + (1 + operation.queued.len()) * state_count
+    }
+
     /// The share coordinator has responded to the [`Output::ShareState`] of that number.
     pub fn on_share_state(
         &mut self,

@@ -160,7 +160,7 @@ pub(super) fn maybe_assign(
     let tries_count = if settings.rack_aware_tags.is_empty() { 4 } else { spec.members.len().max(4) };
     let members_size: usize = spec.members.iter().map(|member| 1 + member.stored.len()).sum();
     let size = tasks_count.saturating_mul(1 + spec.standbys_count * tries_count).saturating_add(members_size);
-    if size > world.settings.slices.assignment_size_max {
+    if world.settings.slices.is_large_assignment(size) {
         let assigning = groups.next_assigning();
         groups.known_mut::<Group>(name).assigning = Some(assigning);
         let task = Task::AssignStreams { spec, epoch, job: assigning.job };

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use protocol::Mono;
 
 use super::{Output, Transactions, World, events};
+use crate::size::sum_upto;
 
 /// The maximum bytes of expired transactional ids per write. It is small because the topic's
 /// `max.message.bytes` may be small; the host combines writes into larger batches.
@@ -46,6 +47,16 @@ impl Transactions {
         let finish_at = if self.unfinished.is_empty() { Mono::NEVER } else { self.maintenance.finish_at };
         let abort_at = if self.expiring.is_empty() { Mono::NEVER } else { self.maintenance.abort_at };
         expire_at.min(finish_at).min(abort_at)
+    }
+
+    /// The markers that the next [`Self::tick`], or [`Self::loaded`], emits at most. The sum ends once it
+    /// exceeds `count_max`.
+    #[must_use]
+    pub fn tick_entries_count(&self, world: &World<'_>, count_max: usize) -> usize {
+        let count = world.settings.slice_count;
+        let timed_out = self.expiring.iter().take(count).take_while(|(at, _)| *at < world.now.wall);
+        let ids = self.unfinished.iter().take(count).chain(timed_out.map(|(_, id)| id));
+        sum_upto(count_max, ids.filter_map(|id| self.get(id)).map(|it| it.marker_entries_count(count_max)))
     }
 
     /// Runs one slice of each task that is due.

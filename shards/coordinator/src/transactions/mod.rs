@@ -24,6 +24,7 @@ mod partitions;
 mod record;
 mod request;
 mod resolve;
+mod size;
 pub mod state;
 
 use std::cell::Cell;

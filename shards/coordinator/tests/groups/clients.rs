@@ -69,7 +69,7 @@ impl Simulation {
         for output in out {
             match output {
                 Output::Write(write) => {
-                    self.groups.committed(write.id);
+                    self.groups.committed(write.id, usize::MAX);
                     self.log.extend(Entry::of(write));
                 }
                 Output::Response(_, response) => reply = Some(response),

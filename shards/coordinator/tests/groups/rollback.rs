@@ -242,7 +242,7 @@ fn regex_resolution_backs_off_after_a_rejected_write() {
 fn recreated_group_ignores_its_predecessors_target_assignment() {
     for (member, topic) in [("b", "t"), ("a", "u")] {
         let mut host = Host::new(1);
-        host.settings.slices.assignment_size_max = 0;
+        host.settings.slices.inline_entries_count = 0;
         host.run_all("slow\n a beat g topics=t\n a beat g epoch=-1 id=a\n a delete g");
         let shown = host.run_all(&format!("{member} beat g topics={topic}\n compute"));
         let targets = Vec::from_iter(shown.lines().filter(|line| line.contains("TargetAssignmentMember")));

@@ -331,7 +331,7 @@ impl Host {
 
     fn commit(&mut self) {
         if let Some(last) = self.uncommitted.last() {
-            self.groups.committed(last.id);
+            self.groups.committed(last.id, usize::MAX);
         }
         self.log.extend(self.uncommitted.drain(..).flat_map(Entry::of));
     }

@@ -344,7 +344,7 @@ fn an_abandoned_streams_group_expires_with_its_offsets() {
 #[test]
 fn a_streams_assignment_computed_in_a_job_is_dropped_if_its_group_epoch_is_rolled_back() {
     let mut host = stable();
-    host.settings.slices.assignment_size_max = 0;
+    host.settings.slices.inline_entries_count = 0;
     let before = describe(&mut host);
     host.run_all("slow\nhold");
     assert_eq!(beat(&mut host, join("b")), "2 [] []");

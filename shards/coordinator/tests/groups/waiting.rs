@@ -5,7 +5,7 @@ use crate::script::Host;
 /// Member `a` owns all of `t`. Every later target is computed in a job, which waits for `compute`.
 fn host(how: &str) -> Host {
     let mut host = Host::new(1);
-    host.settings.slices.assignment_size_max = 0;
+    host.settings.slices.inline_entries_count = 0;
     host.run_all(&format!("a beat g {how}\n wait 1000\n slow"));
     host
 }
@@ -73,7 +73,7 @@ fn partitions_are_reassigned_when_a_members_new_regex_matches_no_topic() {
 #[test]
 fn partitions_are_reassigned_when_a_regex_stops_matching_while_the_assignor_runs() {
     let mut host = Host::new(1);
-    host.settings.slices.assignment_size_max = 0;
+    host.settings.slices.inline_entries_count = 0;
     host.run_all("topic orders 4\n b beat g regex=orders.*\n wait 1000\n b beat g\n wait 11000\n slow");
     host.run_all("a beat g regex=orders.*\n a beat g epoch=0 regex=none.*\n compute newest\n compute");
     for _ in 0..4 {

@@ -56,6 +56,7 @@ impl Plan {
         self.clients.extend([Work::Produce(KEPT), Work::ShareMonitor]);
         self.clients.extend((0..2 + rng.below(3)).map(|_| Work::ShareMember));
         self.has_lasting_full_disks = false;
+        self.nodes.iter_mut().for_each(|node| node.has_small_slices = self.seed % 4 < 2);
         let settings = [
             ("group.share.min.record.lock.duration.ms", 1_000),
             ("group.share.max.delivery.count.limit", 25),
@@ -181,7 +182,7 @@ const MARKS: [(usize, &str); 8] = [
     (40, "share state is pruned"),
 ];
 
-/// Even seeds have one node.
+/// Even seeds have one node. Every other pair of seeds has small slices and the tiny budget.
 #[test]
 fn seeded_share_groups_lose_and_repeat_nothing() {
     let outcome = seeds::run("SHARE", 2, |seed| {

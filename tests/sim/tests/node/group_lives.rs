@@ -30,6 +30,10 @@ fn seeded_groups_stabilize_and_keep_committed_offsets() {
         sum(|report| report.deferred.request_slices),
         sum(|report| report.deferred.responses),
         sum(|report| report.deferred.loans),
+        sum(|report| report.deferred.event_loans),
+        sum(|report| report.deferred.output_slices),
+        sum(|report| report.deferred.queued_requests),
+        sum(|report| report.deferred.message_slices),
     ];
     assert!(count < 10 || !deferred.contains(&0), "a sliced or deferred path is not reached: {deferred:?}");
 }

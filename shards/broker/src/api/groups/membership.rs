@@ -24,7 +24,7 @@ use protocol::client::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 
-use super::{Part, allows, dispatch_all};
+use super::{Part, allows, dispatch_all, sliced};
 use crate::api::gather::Gather;
 use crate::api::{Cx, Outcome};
 use crate::coordinators::{group_errors, has_consumer_protocol};
@@ -91,12 +91,15 @@ fn forward_body(cx: &mut Cx<'_>, request: Request) -> Outcome {
     let may_read = request.group().is_some_and(|group| allows(cx, AclOperation::Read, group));
     let reject = || group_errors::to_request(&request, cx.head.version, ErrorCode::GroupAuthorizationFailed);
     let part = if may_read { Part::Dispatch(request) } else { Part::Resolved(reject()) };
-    dispatch_all(cx, vec![part], finish)
+    dispatch_all(cx, [part], finish)
 }
 
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     match gather.take_responses().pop() {
-        Some(Response::Join(response)) => cx.respond(response),
+        Some(Response::Join(response)) => {
+            let count = response.members.len();
+            sliced::respond(cx, response, count)
+        }
         Some(Response::Sync(response)) => cx.respond(response),
         Some(Response::Heartbeat(response)) => cx.respond(response),
         Some(Response::Leave(response)) => cx.respond(response),

@@ -3,10 +3,12 @@
 //! are merged into one response.
 //!
 //! `membership` has joins and heartbeats, `offsets` and `offset_fetch` committed offsets, and
-//! `administration` the admin APIs. `sliced` spreads requests that name many groups over turns. `share`,
-//! `share_offsets` and `streams` have the APIs of those group types.
+//! `administration` the admin APIs. `sliced` spreads requests that name many groups over turns, and
+//! `checked` authorizes those that name many partitions. `share`, `share_offsets` and `streams` have the
+//! APIs of those group types.
 
 pub mod administration;
+pub mod checked;
 pub mod membership;
 pub mod offset_fetch;
 pub mod offsets;
@@ -67,7 +69,7 @@ pub enum Part {
 }
 
 /// Sends each part to its coordinator. `finish` gets the responses in the order of the parts.
-pub fn dispatch_all(cx: &mut Cx<'_>, parts: Vec<Part>, finish: Finish) -> Outcome {
+pub fn dispatch_all(cx: &mut Cx<'_>, parts: impl IntoIterator<Item = Part>, finish: Finish) -> Outcome {
     let mut gather = begin(cx, finish);
     for part in parts {
         let row = gather.add_entry(0);

@@ -7,7 +7,6 @@
 
 use std::hash::Hash;
 
-use bytes::BytesMut;
 use coordinator::{Request, Response};
 use protocol::client::offset_commit::{OffsetCommitRequest, OffsetCommitResponse, OffsetCommitResponseTopic};
 use protocol::client::offset_delete::{
@@ -17,67 +16,21 @@ use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 use protocol::{ErrorCode, Map, Uuid};
 
-use super::{Part, allows, dispatch_all, sliced};
+use super::checked::Topics;
+use super::sliced;
 use crate::api::gather::Gather;
-use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
-use crate::connections::authorization::Authority;
 use crate::coordinators::group_errors::uncommitted;
 use crate::messages::client::Client;
-use crate::messages::coordinator::CheckedCommit;
-use crate::messages::job::{JobQueue, JobResult};
-use crate::node::Node;
-use crate::node::snapshot::Snapshot;
-
-/// The size of a partition in an OffsetCommit, without metadata.
-const PARTITION_SIZE: usize = 18;
-
-/// Where the topics of a commit are looked up: in the node, or in a job's snapshot of it.
-trait Topics: Authority {
-    fn name_of(&self, id: Uuid) -> Option<&str>;
-    /// The topic's id and partition count.
-    fn find(&self, name: &str) -> Option<(Uuid, i32)>;
-}
-
-impl Topics for Node {
-    fn name_of(&self, id: Uuid) -> Option<&str> {
-        self.topic(id).map(|topic| &*topic.name)
-    }
-
-    fn find(&self, name: &str) -> Option<(Uuid, i32)> {
-        self.topic_named(name).map(|topic| (topic.id, topic.partitions))
-    }
-}
-
-impl Topics for Snapshot {
-    fn name_of(&self, id: Uuid) -> Option<&str> {
-        self.image.topic(id).map(|topic| &*topic.name)
-    }
-
-    fn find(&self, name: &str) -> Option<(Uuid, i32)> {
-        self.image.topic_named(name).map(|topic| (topic.id, topic.partitions.len() as i32))
-    }
-}
-
-/// Starts an OffsetCommit. A large one is checked in a job.
-pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let version = cx.head.version;
-    if body.len() <= cx.node.identity.slices.inline_entries_count * PARTITION_SIZE {
-        let checked = check(&*cx.node, cx.client, &body, version);
-        return on_checked(cx, checked);
-    }
-    let request = cx.request;
-    let node = cx.node.snapshot();
-    let client = cx.client.detached();
-    cx.effects.job(JobQueue::Large, move |_| {
-        let checked = check(&node, &client, &body, version);
-        JobResult::CommitChecked(request, checked.map(|checked| Box::new((checked, node.audit.take()))))
-    });
-    cx.wait(Wait::Body(cx.head))
-}
+use crate::messages::coordinator::CheckedRequest;
 
 /// Decodes an OffsetCommit, and takes out the partitions that are unknown or unauthorized.
-fn check(node: &impl Topics, client: &Client, body: &[u8], version: i16) -> Option<CheckedCommit> {
+pub(super) fn check_commit(
+    node: &impl Topics,
+    client: &Client,
+    body: &[u8],
+    version: i16,
+) -> Option<CheckedRequest> {
     let mut request = OffsetCommitRequest::decode(&mut Reader::new(body), version).ok()?.into_owned();
     let may_commit = client.allows(node, AclOperation::Read, ResourceType::Group, &request.group_id);
     let mut rejected = Vec::new();
@@ -111,26 +64,13 @@ fn check(node: &impl Topics, client: &Client, body: &[u8], version: i16) -> Opti
         }
         known.is_ok() && !topic.partitions.is_empty()
     });
-    Some(CheckedCommit { request, rejected })
-}
-
-/// Passes the remaining partitions to the coordinator. `None` stands for a malformed request.
-pub fn on_checked(cx: &mut Cx<'_>, checked: Option<CheckedCommit>) -> Outcome {
-    let Some(CheckedCommit { request, rejected }) = checked else { return Outcome::MALFORMED };
-    let rejected = OffsetCommitResponse { topics: rejected, ..Default::default() };
-    if request.topics.is_empty() {
-        return cx.respond(rejected);
-    }
-    let mut parts = Vec::with_capacity(2);
-    if !rejected.topics.is_empty() {
-        parts.push(Part::Resolved(Response::Commit(rejected)));
-    }
-    parts.push(Part::Dispatch(Request::Commit(request)));
-    dispatch_all(cx, parts, committed)
+    let rejected = (!rejected.is_empty())
+        .then(|| Response::Commit(OffsetCommitResponse { topics: rejected, ..Default::default() }));
+    Some(CheckedRequest::Group(rejected, (!request.topics.is_empty()).then_some(Request::Commit(request))))
 }
 
 /// Appends the coordinator's results to the rejected partitions.
-fn committed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
+pub(super) fn committed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let mut topics: Vec<OffsetCommitResponseTopic<'static>> = Vec::new();
     for response in gather.take_responses() {
         let Response::Commit(response) = response else { return Outcome::NO_RESULT };
@@ -140,19 +80,23 @@ fn committed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     sliced::respond(cx, OffsetCommitResponse { topics, ..Default::default() }, count)
 }
 
-/// Starts an OffsetDelete.
-pub fn delete(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let Ok(request) = OffsetDeleteRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::MALFORMED;
-    };
-    if !allows(cx, AclOperation::Delete, &request.group_id) {
+/// Like [`check_commit`], for an OffsetDelete.
+pub(super) fn check_delete(
+    node: &impl Topics,
+    client: &Client,
+    body: &[u8],
+    version: i16,
+) -> Option<CheckedRequest> {
+    let request = OffsetDeleteRequest::decode(&mut Reader::new(body), version).ok()?;
+    if !client.allows(node, AclOperation::Delete, ResourceType::Group, &request.group_id) {
         let error_code = ErrorCode::GroupAuthorizationFailed.code();
-        return cx.respond(OffsetDeleteResponse { error_code, ..Default::default() });
+        let denied = OffsetDeleteResponse { error_code, ..Default::default() };
+        return Some(CheckedRequest::Group(Some(Response::DeleteOffsets(denied)), None));
     }
     let mut request = request.into_owned();
     let mut rejected = Vec::new();
     request.topics.retain_mut(|topic| {
-        let (count, code) = match known(&*cx.node, cx.client, &topic.name) {
+        let (count, code) = match known(node, client, &topic.name) {
             Ok((_, count)) => (count, ErrorCode::UnknownTopicOrPartition),
             Err(code) => (0, code),
         };
@@ -170,14 +114,13 @@ pub fn delete(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         !topic.partitions.is_empty()
     });
     let rejected = OffsetDeleteResponse { topics: rejected, ..Default::default() };
-    let parts = vec![
-        Part::Resolved(Response::DeleteOffsets(rejected)),
-        Part::Dispatch(Request::DeleteOffsets(request)),
-    ];
-    dispatch_all(cx, parts, deleted)
+    Some(CheckedRequest::Group(
+        Some(Response::DeleteOffsets(rejected)),
+        Some(Request::DeleteOffsets(request)),
+    ))
 }
 
-fn deleted(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
+pub(super) fn deleted(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let mut topics: Vec<OffsetDeleteResponseTopic<'static>> = Vec::new();
     for response in gather.take_responses() {
         let Response::DeleteOffsets(response) = response else { return Outcome::NO_RESULT };
@@ -187,7 +130,8 @@ fn deleted(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         }
         merge(&mut topics, response.topics, |topic| topic.name.clone(), |topic| &mut topic.partitions);
     }
-    cx.respond(OffsetDeleteResponse { topics, ..Default::default() })
+    let count = topics.iter().map(|topic| topic.partitions.len()).sum();
+    sliced::respond(cx, OffsetDeleteResponse { topics, ..Default::default() }, count)
 }
 
 /// Returns the id and partition count of a topic on which the client has Read.

@@ -101,7 +101,7 @@ pub fn alter_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         Part::Resolved(Response::AlterShareOffsets(denied)),
         Part::Dispatch(Request::AlterShareOffsets(request)),
     ];
-    dispatch_all(cx, parts.into(), finish)
+    dispatch_all(cx, parts, finish)
 }
 
 /// Starts a DeleteShareGroupOffsets.
@@ -132,7 +132,7 @@ pub fn delete_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         Part::Resolved(Response::DeleteShareOffsets(denied)),
         Part::Dispatch(Request::DeleteShareOffsets(request)),
     ];
-    dispatch_all(cx, parts.into(), finish)
+    dispatch_all(cx, parts, finish)
 }
 
 /// Checks that share groups are enabled and that the client is authorized on the group.

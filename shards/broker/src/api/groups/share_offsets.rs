@@ -1,6 +1,6 @@
 //! DescribeShareGroupOffsets, versions 0 and 1 (KIP-932): the start offset and the lag of share-partitions.
 //!
-//! Three steps, each in slices: the group coordinator lists the partitions of a group that names no topics;
+//! Three stages, each in slices: the group coordinator lists the partitions of a group that names no topics;
 //! the share coordinators return the stored state; the partitions' leaders, here or on other brokers, return
 //! their high watermarks.
 //!
@@ -35,13 +35,10 @@ use crate::messages::ids::{Issuer, PartitionKey, Requester};
 use crate::messages::partition::{OffsetQuery, PartitionRequest, ShardResponse};
 use crate::messages::peer::{Peer, PeerError};
 use crate::messages::request_head::RequestHead;
+use crate::messages::timer::Timer;
 use crate::partitions::partition::search::special;
 use crate::peers;
 
-/// Partitions whose state or high watermark is requested at a time.
-const SLICE_COUNT: usize = 1_000;
-/// Groups whose partitions are listed at a time.
-const GROUPS_SLICE_COUNT: usize = 32;
 /// A request that names more partitions closes its connection. Each costs a request to a share coordinator.
 const PARTITIONS_COUNT_MAX: usize = 200_000;
 /// Each share coordinator request copies and hashes the group id. So a partition counts once more against
@@ -53,8 +50,8 @@ const UNKNOWN: i64 = -1;
 pub struct Lookup {
     pub head: RequestHead,
     groups: Vec<Group<'static>>,
-    step: Step,
-    /// The first item of the step that was not requested yet.
+    stage: Stage,
+    /// The first item of the stage that was not requested yet.
     next: usize,
     missing_count: usize,
     /// The indexes of the groups that name no topics.
@@ -67,7 +64,7 @@ pub struct Lookup {
 }
 
 #[derive(Clone, Copy)]
-enum Step {
+enum Stage {
     ListPartitions,
     ReadStates,
     ReadEnds,
@@ -110,7 +107,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let lookup = Lookup {
         head: cx.head,
         groups,
-        step: Step::ListPartitions,
+        stage: Stage::ListPartitions,
         next: 0,
         missing_count: 0,
         whole_groups,
@@ -118,26 +115,39 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         ends: Vec::new(),
         remote: BTreeMap::new(),
     };
-    proceed(cx, Box::new(lookup))
+    send_slice(cx, Box::new(lookup))
+}
+
+/// Continues after a slice. A stage's later slices each wait for a step (`budget.rs`).
+pub fn on_slice_complete(cx: &mut Cx<'_>, lookup: Box<Lookup>) -> Outcome {
+    if lookup.next == lookup.count() {
+        return send_slice(cx, lookup);
+    }
+    cx.node.steps.push_back(Timer::Request(cx.request));
+    cx.node.metrics.deferred.request_slices += 1;
+    cx.wait(Wait::ShareOffsets(lookup))
 }
 
 /// Sends the next slice, or responds. Nothing of the request is in flight.
-pub fn proceed(cx: &mut Cx<'_>, mut lookup: Box<Lookup>) -> Outcome {
+pub fn send_slice(cx: &mut Cx<'_>, mut lookup: Box<Lookup>) -> Outcome {
     while lookup.missing_count == 0 {
-        let (count, slice_count) = match lookup.step {
-            Step::ListPartitions => (lookup.whole_groups.len(), GROUPS_SLICE_COUNT),
-            Step::ReadStates => (lookup.rows.len(), SLICE_COUNT),
-            Step::ReadEnds => (lookup.ends.len(), SLICE_COUNT),
+        let slices = cx.node.identity.slices;
+        let slice_count = match lookup.stage {
+            Stage::ListPartitions => slices.step_count,
+            Stage::ReadStates | Stage::ReadEnds => slices.inline_entries_count,
         };
-        let slice = lookup.next..count.min(lookup.next + slice_count);
+        let slice = lookup.next..lookup.count().min(lookup.next + slice_count);
         lookup.next = slice.end;
-        match lookup.step {
-            Step::ListPartitions if slice.is_empty() => lookup.find_rows(cx),
-            Step::ReadStates if slice.is_empty() => lookup.find_ends(),
-            Step::ReadEnds if slice.is_empty() => return query_next_broker(cx, lookup),
-            Step::ListPartitions => slice.for_each(|index| lookup.list_partitions(cx, index)),
-            Step::ReadStates => slice.for_each(|index| lookup.read_state(cx, index)),
-            Step::ReadEnds => slice.for_each(|index| lookup.read_end(cx, index)),
+        match lookup.stage {
+            Stage::ListPartitions if slice.is_empty() => lookup.find_rows(cx),
+            Stage::ReadStates if slice.is_empty() => lookup.find_ends(),
+            Stage::ReadEnds if slice.is_empty() => return query_next_broker(cx, lookup),
+            Stage::ListPartitions => slice.for_each(|index| lookup.list_partitions(cx, index)),
+            Stage::ReadStates => slice.for_each(|index| lookup.read_state(cx, index)),
+            Stage::ReadEnds => slice.for_each(|index| lookup.read_end(cx, index)),
+        }
+        if lookup.missing_count == 0 && lookup.next > 0 {
+            return on_slice_complete(cx, lookup);
         }
     }
     cx.wait(Wait::ShareOffsets(lookup))
@@ -164,7 +174,7 @@ pub fn on_peer_response(
 }
 
 impl Lookup {
-    /// Takes the response for an item of the step. Returns whether the slice is complete.
+    /// Takes the response for an item of the stage. Returns whether the slice is complete.
     pub fn fill(&mut self, index: u32, response: ShardResponse) -> bool {
         let index = index as usize;
         match response {
@@ -181,6 +191,15 @@ impl Lookup {
         }
         self.missing_count -= 1;
         self.missing_count == 0
+    }
+
+    /// The items of the current stage.
+    fn count(&self) -> usize {
+        match self.stage {
+            Stage::ListPartitions => self.whole_groups.len(),
+            Stage::ReadStates => self.rows.len(),
+            Stage::ReadEnds => self.ends.len(),
+        }
     }
 
     fn list_partitions(&mut self, cx: &mut Cx<'_>, index: usize) {
@@ -216,7 +235,7 @@ impl Lookup {
                 }
             }
         }
-        self.step = Step::ReadStates;
+        self.stage = Stage::ReadStates;
         self.next = 0;
     }
 
@@ -254,7 +273,7 @@ impl Lookup {
         // Each entry starts as an error, which is returned if the partition's leader does not respond.
         let ends: BTreeMap<_, _> = wanted.map(|row| (row.key, Err(ErrorCode::LeaderNotAvailable))).collect();
         self.ends = ends.into_iter().collect();
-        self.step = Step::ReadEnds;
+        self.stage = Stage::ReadEnds;
         self.next = 0;
     }
 

@@ -15,9 +15,12 @@ use super::{Part, route};
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
 use crate::messages::coordinator::DecodedGroups;
+use crate::messages::ids::{CoreId, RequestRef, Requester};
 use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::mesh::Mesh;
 use crate::messages::request_head::RequestHead;
 use crate::messages::timer::Timer;
+use crate::node::Node;
 
 /// The approximate bytes per entry in a request.
 const ENTRY_SIZE: usize = 8;
@@ -59,6 +62,19 @@ impl Sliced {
         *slot = Some(response);
         self.missing_count -= 1;
         self.missing_count == 0
+    }
+
+    /// The connection has closed, so the reads that wait for their coordinators need not run.
+    pub fn abandon(&self, node: &mut Node, request: RequestRef) {
+        if self.missing_count == 0 {
+            return;
+        }
+        let requester = Requester::row_of(node.core, request, 0);
+        for shard in (0..node.identity.shards).map(CoreId) {
+            if !node.is_stuck(shard) {
+                node.send(shard, Mesh::CancelGroupReads(requester));
+            }
+        }
     }
 }
 

@@ -272,7 +272,7 @@ impl ShareWait {
                     let owner = cx.node.identity.owner(key);
                     cx.vote(owner, REQUEST_VOTES);
                     cx.client.record_use(key, Access::Unrepeatable);
-                    send(cx.node, owner, message);
+                    cx.node.send_paced(owner, Mesh::Share(Box::new(message)));
                     self.pending_count += 1;
                 }
                 result => row.acknowledged = Some(result.map(|_| ()).map_err(|error| (error, None))),

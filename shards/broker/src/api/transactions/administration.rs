@@ -16,47 +16,72 @@ use protocol::client::list_transactions::{ListTransactionsRequest, ListTransacti
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 
-use super::{Part, allows, begin, dispatch_all, send, take_responses};
+use super::{begin, send, take_responses};
 use crate::api::gather::Gather;
+use crate::api::groups::checked::{Topics, respond_authorized};
 use crate::api::groups::{REPEATS_COUNT_MAX, repeats_count};
 use crate::api::{Cx, Outcome};
 use crate::coordinators::{self, TRANSACTION_TOPIC, transaction_errors};
-use crate::messages::job::JobQueue;
+use crate::messages::client::Client;
+use crate::messages::coordinator::CheckedRequest;
+use crate::messages::partition::ShardResponse;
 
 /// Limits the filters of a ListTransactions, since every coordinator gets a copy.
 const FILTERS_COUNT_MAX: usize = 1_000;
 
-/// Starts a DescribeTransactions.
-pub fn describe(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let Ok(request) = DescribeTransactionsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::MALFORMED;
-    };
+/// Decodes a DescribeTransactions, and rejects its unauthorized ids.
+pub fn check(node: &impl Topics, client: &Client, body: &[u8], version: i16) -> Option<CheckedRequest> {
+    let request = DescribeTransactionsRequest::decode(&mut Reader::new(body), version).ok()?;
     if repeats_count(request.transactional_ids.iter()) > REPEATS_COUNT_MAX {
-        return Outcome::EXCESSIVE;
+        return Some(CheckedRequest::Excessive);
     }
-    let parts = request.transactional_ids.into_iter().map(|id| {
-        let is_allowed = allows(cx, AclOperation::Describe, &id);
+    let results = request.transactional_ids.into_iter().map(|id| {
+        let is_allowed = client.allows(node, AclOperation::Describe, ResourceType::TransactionalId, &id);
         let request = Request::DescribeTransaction(id.into_owned());
         let code = ErrorCode::TransactionalIdAuthorizationFailed;
-        match is_allowed {
-            true => Part::Dispatch(request),
-            false => Part::Resolved(transaction_errors::to_request(&request, code)),
-        }
+        if is_allowed { Ok(request) } else { Err(transaction_errors::to_request(&request, code)) }
     });
-    let parts = parts.collect();
-    dispatch_all(cx, parts, described)
+    Some(CheckedRequest::Transactions(results.collect()))
 }
 
-fn described(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let states = take_responses(gather).into_iter().filter_map(|response| {
-        let Response::DescribeTransaction(mut state) = response else { return None };
+pub fn described(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
+    let results = Vec::from_iter(gather.take_results());
+    let states = || {
+        results.iter().filter_map(|result| match result {
+            ShardResponse::Transaction(it) if let Response::DescribeTransaction(state) = &**it => Some(state),
+            _ => None,
+        })
+    };
+    let count: usize = states().map(|state| 1 + state.topics.len()).sum();
+    if count <= cx.node.identity.slices.inline_entries_count {
+        let response = describable(&*cx.node, cx.client, results);
+        return cx.respond(response);
+    }
+    let api = cx.node.metrics.api(cx.head.key);
+    states().for_each(|state| api.record_error_code(state.error_code));
+    respond_authorized(cx, |node, client, out, version| {
+        describable(node, client, results).encode(out, version)
+    })
+}
+
+/// The response without the topics that the client may not describe.
+fn describable(
+    node: &impl Topics,
+    client: &Client,
+    results: Vec<ShardResponse>,
+) -> DescribeTransactionsResponse<'static> {
+    let states = results.into_iter().filter_map(|result| {
+        let ShardResponse::Transaction(response) = result else { return None };
+        let Response::DescribeTransaction(mut state) = *response else { return None };
         state.topics.retain(|topic| {
-            cx.client.allows_quietly(cx.node, AclOperation::Describe, ResourceType::Topic, &topic.topic)
+            client.allows_quietly(node, AclOperation::Describe, ResourceType::Topic, &topic.topic)
         });
         Some(state)
     });
-    let transaction_states = states.collect();
-    cx.respond(DescribeTransactionsResponse { transaction_states, ..Default::default() })
+    DescribeTransactionsResponse {
+        throttle_time_ms: client.throttle_ms(),
+        transaction_states: states.collect(),
+    }
 }
 
 /// A valid state filter that matches no transaction.
@@ -111,18 +136,24 @@ fn listed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         all.unknown_state_filters.extend(response.unknown_state_filters);
         all.transaction_states.extend(response.transaction_states);
     }
-    all.transaction_states.retain(|state| {
-        cx.client.allows_quietly(
-            cx.node,
-            AclOperation::Describe,
-            ResourceType::TransactionalId,
-            &state.transactional_id,
-        )
-    });
-    let Some(pattern) = pattern else { return cx.respond(all) };
+    if pattern.is_none() && all.transaction_states.len() <= cx.node.identity.slices.inline_entries_count {
+        retain_describable(&*cx.node, cx.client, &mut all);
+        return cx.respond(all);
+    }
     all.throttle_time_ms = cx.client.throttle_ms();
-    cx.respond_from_job(JobQueue::Large, move |_, out, version| {
-        all.transaction_states.retain(|state| pattern.matches(&state.transactional_id));
+    cx.node.metrics.api(cx.head.key).record_error_code(all.error_code);
+    respond_authorized(cx, move |node, client, out, version| {
+        retain_describable(node, client, &mut all);
+        if let Some(pattern) = pattern {
+            all.transaction_states.retain(|state| pattern.matches(&state.transactional_id));
+        }
         all.encode(out, version)
     })
+}
+
+fn retain_describable(node: &impl Topics, client: &Client, all: &mut ListTransactionsResponse<'_>) {
+    all.transaction_states.retain(|state| {
+        let id = &state.transactional_id;
+        client.allows_quietly(node, AclOperation::Describe, ResourceType::TransactionalId, id)
+    });
 }

@@ -15,10 +15,12 @@ use protocol::enums::{AclOperation, ResourceType};
 use protocol::{ApiKey, ErrorCode, Uuid};
 
 use super::gather::{Finish, Gather};
+use super::waiting::Wait;
 use super::{Cx, Outcome};
 use crate::coordinators::{self, TRANSACTION_TOPIC, transaction_errors};
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::ShardResponse;
+use crate::messages::timer::Timer;
 use crate::messages::usage::Access;
 use crate::node::moves::REQUEST_VOTES;
 
@@ -30,26 +32,50 @@ pub enum Part {
     Resolved(Response),
 }
 
+/// A request for many transactional ids, which sends a slice of them in each step (`budget.rs`).
+pub struct Spread {
+    pub gather: Box<Gather>,
+    remaining: std::vec::IntoIter<Result<Request, Response>>,
+}
+
 /// Sends each part to its coordinator. `finish` gets the responses in the order of the parts.
 pub fn dispatch_all(cx: &mut Cx<'_>, parts: Vec<Part>, finish: Finish) -> Outcome {
     let mut gather = begin(cx, finish);
-    for part in parts {
-        let row = gather.add_entry(0);
-        let response = match part {
-            Part::Resolved(response) => response,
-            Part::Dispatch(request) => {
-                let key =
-                    request.transactional_id().and_then(|id| coordinators::transactions_of(cx.node, id));
-                if let Some(key) = key {
-                    send(cx, row, key, request);
-                    continue;
-                }
-                transaction_errors::without_coordinator(cx.node, &request, ErrorCode::NotCoordinator)
-            }
-        };
-        gather.fill(row, ShardResponse::Transaction(Box::new(response)));
-    }
+    parts.into_iter().for_each(|part| dispatch(cx, &mut gather, part));
     cx.wait_for(gather)
+}
+
+/// Like [`dispatch_all`], for any number of requests and rejections.
+pub fn dispatch_checked(cx: &mut Cx<'_>, results: Vec<Result<Request, Response>>, finish: Finish) -> Outcome {
+    let gather = begin(cx, finish);
+    send_slice(cx, Spread { gather, remaining: results.into_iter() })
+}
+
+pub fn send_slice(cx: &mut Cx<'_>, mut spread: Spread) -> Outcome {
+    for result in spread.remaining.by_ref().take(cx.node.identity.slices.step_count) {
+        dispatch(cx, &mut spread.gather, result.map_or_else(Part::Resolved, Part::Dispatch));
+    }
+    if spread.remaining.len() == 0 {
+        return cx.wait_for(spread.gather);
+    }
+    cx.node.steps.push_back(Timer::Request(cx.request));
+    cx.node.metrics.deferred.request_slices += 1;
+    cx.wait(Wait::Transactions(Box::new(spread)))
+}
+
+fn dispatch(cx: &mut Cx<'_>, gather: &mut Gather, part: Part) {
+    let row = gather.add_entry(0);
+    let response = match part {
+        Part::Resolved(response) => response,
+        Part::Dispatch(request) => {
+            let key = request.transactional_id().and_then(|id| coordinators::transactions_of(cx.node, id));
+            if let Some(key) = key {
+                return send(cx, row, key, request);
+            }
+            transaction_errors::without_coordinator(cx.node, &request, ErrorCode::NotCoordinator)
+        }
+    };
+    gather.fill(row, ShardResponse::Transaction(Box::new(response)));
 }
 
 /// Takes the coordinators' responses out of a complete gather.

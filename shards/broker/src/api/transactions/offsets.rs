@@ -6,7 +6,6 @@
 //! Versions: 2 leader epochs; 3 flexible, members and generations (KIP-447); 4 TRANSACTION_ABORTABLE
 //! (KIP-890); 5 adds the group to transactions of version 2 (KIP-890); 6 topics by id.
 
-use bytes::BytesMut;
 use coordinator::{Request, Response};
 use protocol::ErrorCode;
 use protocol::client::txn_offset_commit::{
@@ -16,49 +15,48 @@ use protocol::client::txn_offset_commit::{
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 
-use super::allows;
 use crate::api::gather::Gather;
+use crate::api::groups::checked::Topics;
 use crate::api::groups::offsets::merge;
-use crate::api::groups::{Part, dispatch_all};
+use crate::api::groups::sliced;
 use crate::api::{Cx, Outcome};
 use crate::coordinators::group_errors;
+use crate::messages::client::Client;
+use crate::messages::coordinator::CheckedRequest;
 
-pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let version = cx.head.version;
-    let Ok(request) = TxnOffsetCommitRequest::decode(&mut Reader::new(&body), version) else {
-        return Outcome::MALFORMED;
-    };
-    let mut request = request.into_owned();
-    let may_read =
-        |cx: &Cx<'_>, resource, name: &str| cx.client.allows(cx.node, AclOperation::Read, resource, name);
-    let denied = if !allows(cx, AclOperation::Write, &request.transactional_id) {
+/// Decodes a request, and takes out the partitions that are unknown or unauthorized.
+pub fn check(node: &impl Topics, client: &Client, body: &[u8], version: i16) -> Option<CheckedRequest> {
+    let mut request = TxnOffsetCommitRequest::decode(&mut Reader::new(body), version).ok()?.into_owned();
+    let may_read = |resource, name: &str| client.allows(node, AclOperation::Read, resource, name);
+    let id = &request.transactional_id;
+    let denied = if !client.allows(node, AclOperation::Write, ResourceType::TransactionalId, id) {
         ErrorCode::TransactionalIdAuthorizationFailed
-    } else if !may_read(cx, ResourceType::Group, &request.group_id) {
+    } else if !may_read(ResourceType::Group, &request.group_id) {
         ErrorCode::GroupAuthorizationFailed
     } else {
         ErrorCode::None
     };
     if !denied.is_none() {
         let rejection = group_errors::to_request(&Request::CommitInTransaction(request), version, denied);
-        return dispatch_all(cx, vec![Part::Resolved(rejection)], committed);
+        return Some(CheckedRequest::Group(Some(rejection), None));
     }
     let mut rejected = Vec::new();
     request.topics.retain_mut(|topic| {
         if version >= 6
-            && let Some(known) = cx.node.topic(topic.topic_id)
+            && let Some(name) = node.name_of(topic.topic_id)
         {
-            topic.name = known.name.to_string().into();
+            topic.name = name.to_owned().into();
         }
-        let known = cx.node.topic_named(&topic.name);
+        let known = node.find(&topic.name);
         let (count, code) = if version >= 6 && topic.name.is_empty() {
             (0, ErrorCode::UnknownTopicId)
-        } else if !may_read(cx, ResourceType::Topic, &topic.name) {
+        } else if !may_read(ResourceType::Topic, &topic.name) {
             (0, ErrorCode::TopicAuthorizationFailed)
         } else {
-            (known.map_or(0, |known| known.partitions), ErrorCode::UnknownTopicOrPartition)
+            (known.map_or(0, |(_, count)| count), ErrorCode::UnknownTopicOrPartition)
         };
         // The topic id is stored even if the request uses names.
-        topic.topic_id = known.map_or(topic.topic_id, |known| known.id);
+        topic.topic_id = known.map_or(topic.topic_id, |(id, _)| id);
         let exists = |index: i32| (0..count).contains(&index);
         if !topic.partitions.iter().all(|row| exists(row.partition_index)) {
             let mut absent = uncommitted(topic, code);
@@ -69,14 +67,8 @@ pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         !topic.partitions.is_empty()
     });
     let rejected = TxnOffsetCommitResponse { topics: rejected, ..Default::default() };
-    if request.topics.is_empty() {
-        return cx.respond(rejected);
-    }
-    let parts = vec![
-        Part::Resolved(Response::CommitInTransaction(rejected)),
-        Part::Dispatch(Request::CommitInTransaction(request)),
-    ];
-    dispatch_all(cx, parts, committed)
+    let request = (!request.topics.is_empty()).then_some(Request::CommitInTransaction(request));
+    Some(CheckedRequest::Group(Some(Response::CommitInTransaction(rejected)), request))
 }
 
 fn uncommitted(
@@ -92,7 +84,7 @@ fn uncommitted(
 }
 
 /// Appends the coordinator's results to the rejected partitions.
-fn committed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
+pub fn committed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let version = cx.head.version;
     let mut topics: Vec<TxnOffsetCommitResponseTopic<'static>> = Vec::new();
     for response in gather.take_responses() {
@@ -105,5 +97,6 @@ fn committed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
             row.error_code = ErrorCode::CoordinatorNotAvailable.code();
         }
     }
-    cx.respond(TxnOffsetCommitResponse { topics, ..Default::default() })
+    let count = topics.iter().map(|topic| topic.partitions.len()).sum();
+    sliced::respond(cx, TxnOffsetCommitResponse { topics, ..Default::default() }, count)
 }

@@ -18,59 +18,75 @@ use protocol::client::add_partitions_to_txn::{
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 
-use super::{Part, allows, dispatch_all, take_responses};
+use super::{Part, allows, dispatch_all, dispatch_checked, take_responses};
 use crate::api::gather::Gather;
+use crate::api::groups::checked::{self, Topics};
+use crate::api::groups::sliced;
 use crate::api::{Cx, Outcome};
 use crate::coordinators::{self, transaction_errors};
+use crate::messages::client::Client;
+use crate::messages::coordinator::CheckedRequest;
 
 /// Starts an AddPartitionsToTxn.
 pub fn add(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let version = cx.head.version;
-    let Ok(request) = AddPartitionsToTxnRequest::decode(&mut Reader::new(&body), version) else {
+    if cx.head.version < 4 {
+        return checked::start(cx, body);
+    }
+    let Ok(request) = AddPartitionsToTxnRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::MALFORMED;
     };
-    let request = request.into_owned();
-    if version < 4 {
-        let part = part(
-            cx,
-            AddPartitionsToTxnTransaction {
-                transactional_id: request.v3_and_below_transactional_id,
-                producer_id: request.v3_and_below_producer_id,
-                producer_epoch: request.v3_and_below_producer_epoch,
-                verify_only: false,
-                topics: request.v3_and_below_topics,
-            },
-        );
-        return dispatch_all(cx, vec![part], added);
-    }
     if !cx.client.allows_cluster(cx.node, AclOperation::ClusterAction) {
         let error_code = ErrorCode::ClusterAuthorizationFailed.code();
         return cx.respond(AddPartitionsToTxnResponse { error_code, ..Default::default() });
     }
     cx.on_broker_request(None);
-    let parts = request.transactions.into_iter().map(|transaction| part(cx, transaction)).collect();
-    dispatch_all(cx, parts, added)
+    // The sender is a broker, which has already authorized its client.
+    let transactions = request.into_owned().transactions.into_iter();
+    let results = transactions.map(|transaction| check_transaction(&*cx.node, None, transaction)).collect();
+    dispatch_checked(cx, results, added)
+}
+
+/// Decodes and checks a request up to version 3.
+pub fn check_of_client(
+    node: &impl Topics,
+    client: &Client,
+    body: &[u8],
+    version: i16,
+) -> Option<CheckedRequest> {
+    let request = AddPartitionsToTxnRequest::decode(&mut Reader::new(body), version).ok()?.into_owned();
+    let transaction = AddPartitionsToTxnTransaction {
+        transactional_id: request.v3_and_below_transactional_id,
+        producer_id: request.v3_and_below_producer_id,
+        producer_epoch: request.v3_and_below_producer_epoch,
+        verify_only: false,
+        topics: request.v3_and_below_topics,
+    };
+    Some(CheckedRequest::Transactions(vec![check_transaction(node, Some(client), transaction)]))
 }
 
 /// Checks one transaction of the request, and rejects it if any of its partitions fails.
-fn part(cx: &Cx<'_>, transaction: AddPartitionsToTxnTransaction<'static>) -> Part {
-    // From version 4 on the sender is a broker, which has already authorized its client.
-    let is_client = cx.head.version < 4;
-    let is_denied = is_client && !allows(cx, AclOperation::Write, &transaction.transactional_id);
+fn check_transaction(
+    node: &impl Topics,
+    client: Option<&Client>,
+    transaction: AddPartitionsToTxnTransaction<'static>,
+) -> Result<Request, Response> {
+    let id = &transaction.transactional_id;
+    let is_denied =
+        client.is_some_and(|it| !it.allows(node, AclOperation::Write, ResourceType::TransactionalId, id));
     let codes: Vec<ErrorCode> = match is_denied {
         true => Vec::new(),
         false => {
             let topics = transaction.topics.iter();
-            topics.flat_map(|topic| check(cx, is_client, &topic.name, &topic.partitions)).collect()
+            topics.flat_map(|topic| check(node, client, &topic.name, &topic.partitions)).collect()
         }
     };
     let request = Request::AddPartitions(transaction);
     if is_denied {
         let code = ErrorCode::TransactionalIdAuthorizationFailed;
-        return Part::Resolved(transaction_errors::to_request(&request, code));
+        return Err(transaction_errors::to_request(&request, code));
     }
     if codes.iter().all(|code| code.is_none()) {
-        return Part::Dispatch(request);
+        return Ok(request);
     }
     let mut response = transaction_errors::to_request(&request, ErrorCode::OperationNotAttempted);
     if let Response::AddPartitions(result) = &mut response {
@@ -79,23 +95,24 @@ fn part(cx: &Cx<'_>, transaction: AddPartitionsToTxnTransaction<'static>) -> Par
             row.partition_error_code = code.code();
         }
     }
-    Part::Resolved(response)
+    Err(response)
 }
 
 /// Returns an error code for each partition.
-fn check(cx: &Cx<'_>, is_client: bool, topic: &str, indexes: &[i32]) -> Vec<ErrorCode> {
-    let may_write =
-        || !is_internal(topic) && cx.client.allows(cx.node, AclOperation::Write, ResourceType::Topic, topic);
-    if is_client && !may_write() {
+fn check(node: &impl Topics, client: Option<&Client>, topic: &str, indexes: &[i32]) -> Vec<ErrorCode> {
+    let may_write = |client: &Client| {
+        !is_internal(topic) && client.allows(node, AclOperation::Write, ResourceType::Topic, topic)
+    };
+    if !client.is_none_or(may_write) {
         return vec![ErrorCode::TopicAuthorizationFailed; indexes.len()];
     }
-    let count = cx.node.topic_named(topic).map_or(0, |topic| topic.partitions);
+    let count = node.find(topic).map_or(0, |(_, count)| count);
     let code =
         |index| if (0..count).contains(index) { ErrorCode::None } else { ErrorCode::UnknownTopicOrPartition };
     indexes.iter().map(code).collect()
 }
 
-fn added(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
+pub fn added(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let mut results = take_responses(gather).into_iter().filter_map(|response| match response {
         Response::AddPartitions(result) => Some(result),
         _ => None,
@@ -106,7 +123,9 @@ fn added(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     }
     let Some(result) = results.next() else { return Outcome::NO_RESULT };
     let results_by_topic_v3_and_below = result.topic_results;
-    cx.respond(AddPartitionsToTxnResponse { results_by_topic_v3_and_below, ..Default::default() })
+    let count = results_by_topic_v3_and_below.iter().map(|topic| topic.results_by_partition.len()).sum();
+    let response = AddPartitionsToTxnResponse { results_by_topic_v3_and_below, ..Default::default() };
+    sliced::respond(cx, response, count)
 }
 
 /// Starts an AddOffsetsToTxn, which adds the group's partition of `__consumer_offsets`.

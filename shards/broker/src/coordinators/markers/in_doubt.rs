@@ -210,7 +210,8 @@ impl Coordinators {
             return;
         }
         let token = turn.node.token(Issuer::InDoubt);
-        pending.send_local(turn.node, internal_requester(self.core, token, 0), *key);
+        let (to, message) = pending.local_message(turn.node, internal_requester(self.core, token, 0), *key);
+        turn.node.send(to, message);
         self.in_doubt.ending.insert(token, (doubt, None));
     }
 

@@ -14,8 +14,9 @@ use coordinator::messages::{Client, Marker};
 use coordinator::{Request, Response};
 use protocol::{ErrorCode, LeaderEpoch};
 
-use super::{TOPIC, send_request};
-use crate::messages::ids::{PartitionKey, Requester};
+use super::TOPIC;
+use crate::messages::coordinator::CoordinatorRequest;
+use crate::messages::ids::{CoreId, PartitionKey, Requester};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::node::Node;
@@ -41,13 +42,17 @@ impl PendingMarker {
         }
     }
 
-    /// Sends the marker to a partition on this broker.
-    fn send_local(&self, node: &mut Node, requester: Requester, key: PartitionKey) {
-        if &*self.topic == TOPIC {
-            return send_request(node, requester, key, Client::default(), Request::WriteMarker(self.marker));
-        }
-        let request = PartitionRequest::WriteMarker { marker: self.marker };
-        node.send(node.identity.owner(key), Mesh::PartitionRequest { requester, key, request });
+    /// The message for a partition on this broker, and its shard.
+    fn local_message(&self, node: &Node, requester: Requester, key: PartitionKey) -> (CoreId, Mesh) {
+        let message = if &*self.topic == TOPIC {
+            let request = Request::WriteMarker(self.marker).into();
+            let request = Box::new(CoordinatorRequest { client: Client::default(), request });
+            Mesh::CoordinatorRequest { requester, key, request }
+        } else {
+            let request = PartitionRequest::WriteMarker { marker: self.marker };
+            Mesh::PartitionRequest { requester, key, request }
+        };
+        (node.identity.owner(key), message)
     }
 }
 

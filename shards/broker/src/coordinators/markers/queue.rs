@@ -69,7 +69,10 @@ impl MarkerQueue {
             let leader = remote::leader_elsewhere(node, key);
             match leader {
                 Some(broker) => remote.push_marker(node, requester, broker, pending.clone()),
-                None => pending.send_local(node, requester, key),
+                None => {
+                    let (to, message) = pending.local_message(node, requester, key);
+                    node.send_paced(to, message);
+                }
             }
             self.in_flight.insert(row, leader.is_none().then_some(key));
         }

@@ -50,7 +50,7 @@ const WARNING_INTERVAL_MS: i64 = 10_000;
 /// Sends a request to the share coordinator of its key. One [`ShardResponse::ShareState`] comes for it. A
 /// write that ends with a retriable error may have been stored all the same.
 pub fn send(node: &mut Node, requester: Requester, request: Request) {
-    node.send(node.core, Mesh::ShareStateRequest { requester, request: Box::new(request) });
+    node.send_paced(node.core, Mesh::ShareStateRequest { requester, request: Box::new(request) });
 }
 
 /// How many partitions a wire request of this group may name: over 100,000 with a short id, and 127 with the
@@ -256,5 +256,8 @@ impl Persister {
 }
 
 fn respond(node: &mut Node, requester: Requester, response: Box<Response>) {
-    node.send(requester.core, Mesh::Response { requester, response: ShardResponse::ShareState(response) });
+    node.send_paced(
+        requester.core,
+        Mesh::Response { requester, response: ShardResponse::ShareState(response) },
+    );
 }

@@ -10,6 +10,7 @@ mod idle;
 mod remote;
 mod sessions;
 mod state;
+mod wide;
 mod window;
 
 use broker::messages::ids::ListenerId;

@@ -65,7 +65,7 @@ fn check(log: &[(i64, i64)], script: &str) {
                     deliveries.iter().map(|(first, end, count)| format!("{first}-{}x{count}", end - 1)),
                 );
             }
-            "close" => window.release_all(now, Holder(number(1) as u64), &LIMITS),
+            "close" => _ = window.release_all(now, Holder(number(1) as u64), &LIMITS),
             "pass" => {
                 now = now.after_ms(number(1));
                 window.expire(now, &LIMITS);
