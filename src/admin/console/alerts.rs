@@ -9,7 +9,7 @@ use crate::metrics::names;
 use crate::metrics::table::TABLE;
 use crate::view::View;
 use crate::view::metric::{Metric, Value};
-use serde_json::json;
+use console::api::problems::{Problem, Severity};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::LazyLock;
 
@@ -239,8 +239,7 @@ impl Sample {
 }
 
 impl Alerts {
-    /// Returns the current problems, each as a `Problem` of `tools/console/web/types/cluster.d.ts`.
-    pub fn problems(&mut self, node_id: i32, now: Sample) -> Vec<serde_json::Value> {
+    pub fn problems(&mut self, node_id: i32, now: Sample) -> Vec<Problem> {
         let start = Sample::default();
         let problems = RULES.iter().filter_map(|rule| {
             let is_recent = |sample: &&Sample| now.uptime_s - sample.uptime_s <= rule.window_s();
@@ -249,13 +248,14 @@ impl Alerts {
             let is_critical = rule.is_critical && current.is_some();
             let cause =
                 current.or_else(|| rule.cause(samples().rfind(|sample| !is_recent(sample))?, &now))?;
-            Some(json!({
-                "severity": if is_critical { "critical" } else { "warning" },
-                "kind": rule.kind,
-                "title": format!("Node {node_id} {}", rule.title),
-                "cause": cause,
-                "manual": rule.manual,
-            }))
+            Some(Problem {
+                severity: if is_critical { Severity::Critical } else { Severity::Warning },
+                kind: rule.kind.to_owned(),
+                title: format!("Node {node_id} {}", rule.title),
+                cause,
+                manual: Some(rule.manual.to_owned()),
+                ..Problem::default()
+            })
         });
         let problems = problems.collect();
         if self.0.back().is_none_or(|last| now.uptime_s - last.uptime_s >= SAMPLE_SPACING_S) {
@@ -390,12 +390,11 @@ mod tests {
     }
 
     #[test]
-    fn every_rule_has_its_type_its_heading_in_the_manual_and_enough_samples() {
+    fn every_rule_has_its_heading_in_the_manual_and_enough_samples() {
         for rule in RULES {
             let (page, anchor) = rule.manual.split_once('#').unwrap();
             let text = file(&format!("docs/{page}")).to_lowercase().replace(' ', "-");
             assert!(text.contains(&format!("#-{anchor}\n")), "{}", rule.manual);
-            assert!(file("tools/console/web/types/cluster.d.ts").contains(rule.kind), "{}", rule.kind);
             assert!(rule.window_s() < SAMPLE_SPACING_S * (SAMPLES_COUNT_MAX - 1) as f64, "{}", rule.kind);
         }
     }
@@ -404,7 +403,7 @@ mod tests {
         let series =
             series.iter().map(|&(name, label, value)| ((name, vec![label.to_owned()]), value)).collect();
         let problems = alerts.problems(1, Sample { uptime_s, series });
-        problems.iter().map(|it| format!("{} {}", it["severity"], it["kind"]).replace('"', "")).collect()
+        problems.iter().map(|it| format!("{:?} {}", it.severity, it.kind).to_lowercase()).collect()
     }
 
     #[test]

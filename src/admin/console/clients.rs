@@ -1,14 +1,13 @@
-//! Groups a node's open connections into clients, and sorts them. `tools/console/web/types/latency.d.ts`
-//! defines the JSON.
+//! Groups a node's open connections into clients, and sorts them.
 //!
 //! Invariant: the clients that a viewer may not see are merged by software, without names or quotas.
 
 use super::query::Query;
 use super::readings::{self, INTERVAL_MIN, round, silent};
 use crate::os::wall_clock;
+use console::api::latency::{self, Clients, QuotaUse};
 use console::call::Failure;
 use protocol::Mono;
-use serde_json::{Value, json};
 use shards::Observer;
 use shards::report::{ConnectionReport, QuotaReport, Report, ReportRequest, RequestCounts};
 use std::collections::BTreeMap;
@@ -88,7 +87,7 @@ impl Client<'_> {
     }
 }
 
-pub fn list(connections: &Connections, query: &Query, node_id: i32) -> Result<Value, Failure> {
+pub fn list(connections: &Connections, query: &Query, node_id: i32) -> Result<Clients, Failure> {
     let mut clients: BTreeMap<Key, Client> = BTreeMap::new();
     for it in connections.rows.values() {
         let is_shown = query.shows_client(&it.principal);
@@ -132,37 +131,39 @@ pub fn list(connections: &Connections, query: &Query, node_id: i32) -> Result<Va
         _ => return Err(Failure::invalid("The sort must be bytes, requests, quota or software.")),
     }
     let rows = clients.iter().take(CLIENTS_COUNT_MAX).map(|(key, client)| {
-        let quotas = client.quotas.iter().map(|(name, quota)| {
-            let rate = round(quota.rate, 1);
-            let throttle_ms = round(quota.throttle_ms, 1);
-            json!({"key": name, "limit": quota.limit, "rate": rate, "throttleMs": throttle_ms})
+        let quotas = client.quotas.iter().map(|(name, quota)| QuotaUse {
+            key: (*name).to_owned(),
+            limit: quota.limit,
+            rate: round(quota.rate, 1),
+            throttle_ms: round(quota.throttle_ms, 1),
         });
-        json!({
-            "clientId": key.names.map(|it| query.client_id(it.0, Some(it.1))),
-            "principal": key.names.map(|it| it.1),
-            "host": key.names.map(|it| it.2.to_string()),
-            "software": key.software,
-            "version": key.version,
-            "isFollower": key.is_follower,
-            "connections": client.connections,
-            "requests": client.totals.requests,
-            "bytesIn": client.totals.bytes_in,
-            "bytesOut": client.totals.bytes_out,
-            "requestRate": round(client.request_rate, 1),
-            "bytesInRate": round(client.bytes_in_rate, 1),
-            "bytesOutRate": round(client.bytes_out_rate, 1),
-            "slowRequests": client.slow_requests,
-            "throttledMs": client.throttled_ms,
-            "quotas": quotas.collect::<Value>(),
-        })
+        latency::Client {
+            client_id: key.names.map(|(id, principal, _)| query.client_id(id, Some(principal)).to_owned()),
+            principal: key.names.map(|(_, principal, _)| principal.to_owned()),
+            host: key.names.map(|(.., host)| host.to_string()),
+            software: key.software.to_owned(),
+            version: key.version.to_owned(),
+            is_follower: key.is_follower,
+            connections: client.connections,
+            requests: client.totals.requests,
+            bytes_in: client.totals.bytes_in,
+            bytes_out: client.totals.bytes_out,
+            slow_requests: client.slow_requests,
+            throttled_ms: client.throttled_ms,
+            request_rate: round(client.request_rate, 1),
+            bytes_in_rate: round(client.bytes_in_rate, 1),
+            bytes_out_rate: round(client.bytes_out_rate, 1),
+            quotas: quotas.collect(),
+        }
     });
-    Ok(json!({"nodeId": node_id, "count": clients.len(), "clients": rows.collect::<Value>()}))
+    Ok(Clients { node_id, count: clients.len(), clients: rows.collect() })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use protocol::Timestamp;
+    use serde_json::{Value, json};
     use shards::report::{QuotaKind, Volume};
 
     const SENT_AT: Mono = Mono(100_000_000_000);
@@ -193,7 +194,8 @@ mod tests {
     }
 
     fn listed(connections: &Connections, grants: Value) -> Value {
-        list(connections, &Query::from_json(&Query::from_json(&grants).to_json()), 1).unwrap()
+        let query = Query::from_json(&Query::from_json(&grants).to_json());
+        console::api::to_json(&list(connections, &query, 1).unwrap())
     }
 
     #[test]

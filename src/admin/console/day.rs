@@ -7,12 +7,12 @@
 //! - no core is queried while the lock is held.
 
 use super::readings::{self, Counters, Interval, QUERY_TIMEOUT, silent};
-use super::sample::Sample;
+use super::sample;
 use crate::log;
 use crate::os::wall_clock;
 use crate::view::{Lifecycle, State};
+use console::api::node::{Minute, Point};
 use console::call::Failure;
-use serde_json::Value;
 use shards::report::{Cause, Report, ReportRequest, SlowRequest, WatchdogReport};
 use shards::{Observer, Pending};
 use std::cmp::Reverse;
@@ -54,7 +54,7 @@ pub struct Slow {
 #[derive(Default)]
 struct Day {
     /// Oldest first.
-    samples: VecDeque<Sample>,
+    samples: VecDeque<Point>,
     /// By minutes since 1970; only those with a slow request.
     minutes: BTreeMap<i64, Slow>,
     /// By core.
@@ -109,16 +109,13 @@ impl Recorder {
         }
     }
 
-    /// The `Minute`s of `tools/console/web/types/latency.d.ts`.
-    pub fn samples(&self, since_ms: i64) -> Value {
+    pub fn samples(&self, since_ms: i64) -> Vec<Minute> {
         let day = self.day();
-        let row = |sample: &Sample| {
-            let minute = day.minutes.get(&minute_of(sample.time_ms - sample.interval_ms / 2));
-            let mut row = sample.to_json();
-            row["slowRequests"] = minute.map_or(0, |it| it.counts.iter().sum::<u64>()).into();
-            row
+        let row = |point: &Point| {
+            let minute = day.minutes.get(&minute_of(point.time - point.interval_ms / 2));
+            Minute { point: *point, slow_requests: minute.map_or(0, |it| it.counts.iter().sum()) }
         };
-        day.samples.iter().filter(|sample| sample.time_ms > since_ms).map(row).collect()
+        day.samples.iter().filter(|point| point.time > since_ms).map(row).collect()
     }
 
     fn record(&self, lifecycle: &Lifecycle) {
@@ -137,7 +134,7 @@ impl Recorder {
             {
                 if let Some((before, began_at)) = last.take() {
                     let interval = Interval::ending_now(before, counters, began_at);
-                    self.day().add_sample(Sample::of(&interval));
+                    self.day().add_sample(sample::point(&interval));
                     counters = interval.after;
                 }
                 last = Some((counters, Instant::now()));
@@ -172,9 +169,9 @@ impl Recorder {
 }
 
 impl Day {
-    fn add_sample(&mut self, sample: Sample) {
+    fn add_sample(&mut self, sample: Point) {
         // The plots need ascending times, also after the clock was set back.
-        self.samples.retain(|earlier| earlier.time_ms < sample.time_ms);
+        self.samples.retain(|earlier| earlier.time < sample.time);
         self.samples.drain(..(self.samples.len() + 1).saturating_sub(MINUTES_COUNT_MAX));
         self.samples.push_back(sample);
     }
@@ -291,15 +288,11 @@ pub mod tests {
     #[test]
     fn a_day_of_samples_is_kept_in_ascending_order() {
         let mut day = Day::default();
-        let add = |day: &mut Day, time_ms| {
-            let mut sample = Sample::default();
-            sample.time_ms = time_ms;
-            day.add_sample(sample);
-        };
+        let add = |day: &mut Day, time| day.add_sample(Point { time, ..Point::default() });
         (0..1450).for_each(|time_ms| add(&mut day, time_ms));
-        assert_eq!((day.samples.len(), day.samples[0].time_ms), (MINUTES_COUNT_MAX, 10));
+        assert_eq!((day.samples.len(), day.samples[0].time), (MINUTES_COUNT_MAX, 10));
         add(&mut day, 12);
-        assert_eq!(day.samples.iter().map(|it| it.time_ms).collect::<Vec<_>>(), [10, 11, 12]);
+        assert_eq!(day.samples.iter().map(|it| it.time).collect::<Vec<_>>(), [10, 11, 12]);
     }
 
     #[test]

@@ -1,5 +1,4 @@
 //! The console's routes under `node/`, which report this node's own metrics.
-//! `tools/console/web/types/node.d.ts` defines the responses.
 //!
 //! Invariant: a topic, group or client is shown only to a user who is authorized to describe it.
 
@@ -8,18 +7,26 @@ use super::clients::{self, Connections};
 use super::latest::Latest;
 use super::query::{Query, no_route};
 use super::readings::{self, Counters, Interval, Replica, Replicas, image, silent};
-use super::sample::{Latency, Sample};
-use super::{day, links, slow};
+use super::{day, links, sample, slow};
 use crate::os::wall_clock;
 use crate::services::balancer;
 use crate::view::lag::history::Recorder;
 use crate::view::{Facts, Lifecycle, Parts, State, View};
+use console::api::balancer::Balancer;
+use console::api::latency::Clients;
+use console::api::lists::Int64;
+use console::api::node::{
+    self, Disk, DiskState, History, LagHistory, Links, NodeCores, NodeOverview, NodeState,
+};
+use console::api::node::{NodeTopics, PartitionLoad, Rebalances, Role, Sample, Shard, TopicLoad};
+use console::api::problems::{Problem, Problems, Severity};
+use console::api::routes;
 use console::call::{Call, Failure};
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 use shards::Observer;
 use shards::report::{GroupEvent, GroupEventKind, Report, ReportRequest};
 use std::cmp::Reverse;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -39,14 +46,13 @@ pub struct Figures {
     lag: Recorder,
     day: Arc<day::Recorder>,
     readings: Mutex<Readings>,
-    /// With their timestamps, oldest first. Apart from the readings, whose lock is held while a core is
-    /// queried.
-    samples: Mutex<VecDeque<(i64, Value)>>,
+    /// Oldest first. Apart from the readings, whose lock is held while a core is queried.
+    samples: Mutex<VecDeque<Sample>>,
     connections: Mutex<Option<Connections>>,
     /// The alert state. It is kept when the readings are freed, so that the next console visit does not
     /// report the same events again.
     alerts: Arc<Mutex<Alerts>>,
-    firing: Latest<Result<Vec<Value>, Failure>>,
+    firing: Latest<Result<Vec<Problem>, Failure>>,
 }
 
 #[derive(Default)]
@@ -76,20 +82,22 @@ impl Figures {
     /// It may block.
     pub fn read(&self, query: &Query) -> Result<Value, Failure> {
         self.maybe_start_lag_history();
-        match query.route() {
-            "overview" => self.overview(&query.call),
-            "problems" => Ok(json!({"problems": self.problems(query)?})),
-            "history" => self.history(&query.call),
-            "slow-requests" => slow::list(&self.day, query, &self.facts, wall_clock().0),
-            "clients" => self.clients(query),
-            "cores" => self.cores(query),
-            "links" => self.links(),
-            "topics" => self.topics(query),
-            "rebalances" => self.rebalances(query),
-            "balancer" => self.balancer(query),
-            "lag" => Ok(self.lag(query)),
-            _ => Err(no_route()),
-        }
+        let call = &query.call;
+        let problems = || Ok(Problems { problems: self.problems(query)? });
+        let slow_requests = || slow::list(&self.day, query, &self.facts, wall_clock().0);
+        routes::NODE_OVERVIEW
+            .serve(call, || self.overview(call))
+            .or_else(|| routes::NODE_PROBLEMS.serve(call, problems))
+            .or_else(|| routes::NODE_HISTORY.serve(call, || self.history(call)))
+            .or_else(|| routes::NODE_SLOW_REQUESTS.serve(call, slow_requests))
+            .or_else(|| routes::NODE_CLIENTS.serve(call, || self.clients(query)))
+            .or_else(|| routes::NODE_CORES.serve(call, || self.cores(query)))
+            .or_else(|| routes::NODE_LINKS.serve(call, || self.links()))
+            .or_else(|| routes::NODE_TOPICS.serve(call, || self.topics(query)))
+            .or_else(|| routes::NODE_REBALANCES.serve(call, || self.rebalances(query)))
+            .or_else(|| routes::NODE_BALANCER.serve(call, || self.balancer(query)))
+            .or_else(|| routes::NODE_LAG.serve(call, || Ok(self.lag(query))))
+            .unwrap_or_else(|| Err(no_route()))
     }
 
     pub fn maybe_start_lag_history(&self) {
@@ -98,12 +106,12 @@ impl Figures {
         }
     }
 
-    pub fn problems(&self, query: &Query) -> Result<Vec<Value>, Failure> {
+    pub fn problems(&self, query: &Query) -> Result<Vec<Problem>, Failure> {
         let began_at = Instant::now();
         let now_ms = wall_clock().0;
         let node_id = self.facts.node_id;
         let since_ms = now_ms - slow::WINDOW_MINUTES * 60_000;
-        let p99 = |(time, it): &(i64, Value)| it["produce"]["p99"].as_f64().filter(|_| *time > since_ms);
+        let p99 = |Sample { point, .. }: &Sample| point.produce.p99.filter(|_| point.time > since_ms);
         let p99_ms = self.samples().iter().filter_map(p99).fold(0.0, f64::max);
         let (slow, pending) = self.day.slow(since_ms, i64::MAX);
         let slow =
@@ -118,7 +126,7 @@ impl Figures {
     }
 
     /// The problems that are the same for every viewer.
-    fn alerts(&self, timeout: Duration) -> Result<Vec<Value>, Failure> {
+    fn alerts(&self, timeout: Duration) -> Result<Vec<Problem>, Failure> {
         let observer = self.observer.clone();
         let facts = Arc::clone(&self.facts);
         let alerts = Arc::clone(&self.alerts);
@@ -135,34 +143,32 @@ impl Figures {
         self.firing.get(timeout, read).unwrap_or_else(late)
     }
 
-    fn history(&self, call: &Call) -> Result<Value, Failure> {
+    fn history(&self, call: &Call) -> Result<History, Failure> {
         let since_ms = call.parsed::<u32>("seconds")?.map(|it| wall_clock().0 - 1000 * i64::from(it));
-        let mut reply = json!({"nodeId": self.facts.node_id});
-        reply["samples"] = self.day.samples(since_ms.unwrap_or(i64::MIN));
-        Ok(reply)
+        Ok(History { node_id: self.facts.node_id, samples: self.day.samples(since_ms.unwrap_or(i64::MIN)) })
     }
 
-    fn clients(&self, query: &Query) -> Result<Value, Failure> {
+    fn clients(&self, query: &Query) -> Result<Clients, Failure> {
         let slot = &mut *self.connections.lock().unwrap_or_else(PoisonError::into_inner);
         clients::list(Connections::refresh(slot, &self.observer)?, query, self.facts.node_id)
     }
 
-    fn links(&self) -> Result<Value, Failure> {
+    fn links(&self) -> Result<Links, Failure> {
         let view = View::take(&self.observer, &self.facts, self.lifecycle.state(), Parts::default(), None);
         Ok(links::list(&tokio::runtime::Handle::current().block_on(view).map_err(|core| silent(core.0))?))
     }
 
-    fn lag(&self, query: &Query) -> Value {
+    fn lag(&self, query: &Query) -> LagHistory {
         let points = query.group.as_ref().map(|group| self.lag.points(group, |topic| query.shows(topic)));
-        json!({"intervalMs": self.lag.interval.as_millis() as u64, "points": points.unwrap_or_default()})
+        LagHistory { interval_ms: self.lag.interval.as_millis() as u64, points: points.unwrap_or_default() }
     }
 
-    fn balancer(&self, query: &Query) -> Result<Value, Failure> {
+    fn balancer(&self, query: &Query) -> Result<Balancer, Failure> {
         let sees_all = image(&self.observer)?.topics().values().all(|topic| query.shows(&topic.name));
-        Ok(balancer::report::current().to_json(|topic| topic.map_or(sees_all, |name| query.shows(name))))
+        Ok(balancer::report::current().for_viewer(|topic| topic.map_or(sees_all, |name| query.shows(name))))
     }
 
-    fn overview(&self, call: &Call) -> Result<Value, Failure> {
+    fn overview(&self, call: &Call) -> Result<NodeOverview, Failure> {
         let since = call.parsed("since")?;
         let seconds = call.parsed::<u32>("seconds")?;
         let Readings { counters, .. } = &mut *self.readings();
@@ -170,34 +176,34 @@ impl Figures {
         let since = since.or(seconds.map(|seconds| time_ms - 1000 * i64::from(seconds))).unwrap_or(i64::MIN);
         let disks = self.facts.log_dirs.iter().zip(0..).map(|(path, dir)| {
             let is_offline = now.failed_dirs.contains(&dir);
-            let state = if now.cordoned_dirs.contains(&dir) { "cordoned" } else { "online" };
+            let state =
+                if now.cordoned_dirs.contains(&dir) { DiskState::Cordoned } else { DiskState::Online };
             let space = (!is_offline).then(|| shards::disk_space(path.as_ref()).ok()).flatten();
-            json!({
-                "path": path,
-                "state": if is_offline { "offline" } else { state },
-                "totalBytes": space.as_ref().map(|space| space.total_bytes),
-                "usableBytes": space.as_ref().map(|space| space.free_bytes),
-            })
+            Disk {
+                path: path.clone(),
+                state: if is_offline { DiskState::Offline } else { state },
+                total_bytes: space.as_ref().map(|space| space.total_bytes),
+                usable_bytes: space.as_ref().map(|space| space.free_bytes),
+            }
         });
-        let roles = [("broker", self.facts.is_broker), ("controller", self.facts.is_controller)];
-        let state = match self.lifecycle.state() {
-            State::Starting => "starting",
-            State::Ready => "ready",
-            State::Stopping => "stopping",
-        };
-        Ok(json!({
-            "nodeId": self.facts.node_id,
-            "state": state,
-            "roles": roles.iter().filter(|(_, has)| *has).map(|(role, _)| *role).collect::<Value>(),
-            "startedAt": self.facts.started_ms,
-            "memoryBytes": now.memory_bytes,
-            "connections": now.shards.iter().map(|shard| shard.connections).sum::<u64>(),
-            "disks": disks.collect::<Value>(),
-            "samples": self.samples().iter().filter(|(time, _)| *time > since).map(|(_, it)| it.clone()).collect::<Value>(),
-        }))
+        let roles = [(Role::Broker, self.facts.is_broker), (Role::Controller, self.facts.is_controller)];
+        Ok(NodeOverview {
+            node_id: self.facts.node_id,
+            state: match self.lifecycle.state() {
+                State::Starting => NodeState::Starting,
+                State::Ready => NodeState::Ready,
+                State::Stopping => NodeState::Stopping,
+            },
+            roles: roles.into_iter().filter(|(_, has)| *has).map(|(role, _)| role).collect(),
+            started_at: self.facts.started_ms,
+            memory_bytes: now.memory_bytes,
+            connections: now.shards.iter().map(|shard| shard.connections).sum(),
+            disks: disks.collect(),
+            samples: self.samples().iter().filter(|it| it.point.time > since).cloned().collect(),
+        })
     }
 
-    fn cores(&self, query: &Query) -> Result<Value, Failure> {
+    fn cores(&self, query: &Query) -> Result<NodeCores, Failure> {
         let limit = query.call.parsed("limit")?.unwrap_or(PARTITIONS_COUNT_DEFAULT).min(PARTITIONS_COUNT_MAX);
         let only_shard: Option<usize> = query.call.parsed("shard")?;
         let Readings { counters, replicas } = &mut *self.readings();
@@ -205,33 +211,33 @@ impl Figures {
         let replicas = Interval::refresh(replicas, || Replicas::read(&self.observer))?;
         let shards = counters.shards().enumerate().map(|(id, (before, after))| {
             let own = || replicas.after.0.iter().filter(|replica| replica.shard == id);
-            json!({
-                "id": id,
-                "load": counters.load(before.busy, after.busy),
-                "connections": after.connections,
-                "partitions": own().count(),
-                "leaders": own().filter(|replica| replica.report.is_led).count(),
-                "received": counters.per_second(after.received_bytes.saturating_sub(before.received_bytes)),
-                "sent": counters.per_second(after.sent_bytes.saturating_sub(before.sent_bytes)),
-                "requests": counters.per_second(after.requests.saturating_sub(before.requests)),
-                "produce": Latency::of(&after.produce_times.since(&before.produce_times)).to_json(),
-            })
+            Shard {
+                id,
+                load: counters.load(before.busy, after.busy),
+                connections: after.connections,
+                partitions: own().count(),
+                leaders: own().filter(|replica| replica.report.is_led).count(),
+                received: counters.per_second(after.received_bytes.saturating_sub(before.received_bytes)),
+                sent: counters.per_second(after.sent_bytes.saturating_sub(before.sent_bytes)),
+                requests: counters.per_second(after.requests.saturating_sub(before.requests)),
+                produce: sample::latency(&after.produce_times.since(&before.produce_times)),
+            }
         });
         let is_shown =
             |it: &&Replica| only_shard.is_none_or(|id| id == it.shard) && query.shows(&it.report.topic);
         let mut hottest: Vec<&Replica> = replicas.after.0.iter().filter(is_shown).collect();
         hottest.sort_by_cached_key(|it| Reverse((replicas.before.growth(it).1, it.report.size_bytes)));
-        Ok(json!({
-            "nodeId": self.facts.node_id,
-            "time": counters.time_ms,
-            "shards": shards.collect::<Value>(),
-            "quorumLoad": counters.load(counters.before.quorum_busy, counters.after.quorum_busy),
-            "partitions": hottest.iter().take(limit).map(|it| partition(replicas, it)).collect::<Value>(),
-            "partitionsCount": hottest.len(),
-        }))
+        Ok(NodeCores {
+            node_id: self.facts.node_id,
+            time: counters.time_ms,
+            shards: shards.collect(),
+            quorum_load: counters.load(counters.before.quorum_busy, counters.after.quorum_busy),
+            partitions: hottest.iter().take(limit).map(|it| partition(replicas, it)).collect(),
+            partitions_count: hottest.len(),
+        })
     }
 
-    fn topics(&self, query: &Query) -> Result<Value, Failure> {
+    fn topics(&self, query: &Query) -> Result<NodeTopics, Failure> {
         let only = query.call.param("topic");
         let shows_sizes = query.shows_sizes;
         let Readings { counters, replicas } = &mut *self.readings();
@@ -250,27 +256,23 @@ impl Figures {
             let led = || own.iter().map(|it| &it.report).filter(|it| it.is_led);
             let remote_bytes =
                 led().filter_map(|it| Some(it.remote?.size_bytes)).reduce(|sum, size| sum + size);
-            topics.push(json!({
-                "name": name,
-                "bytesIn": counters.per_second(new.bytes_in),
-                "bytesOut": counters.per_second(new.bytes_out),
-                "recordsIn": counters.per_second(new.records_in),
-                "leaders": led().count(),
-                "localBytes": shows_sizes.then(|| led().map(|it| it.size_bytes).sum::<u64>()),
-                "remoteBytes": remote_bytes.filter(|_| shows_sizes),
-            }));
+            topics.push(TopicLoad {
+                name: name.to_owned(),
+                bytes_in: counters.per_second(new.bytes_in),
+                bytes_out: counters.per_second(new.bytes_out),
+                records_in: counters.per_second(new.records_in),
+                leaders: led().count(),
+                local_bytes: shows_sizes.then(|| led().map(|it| it.size_bytes).sum::<u64>()),
+                remote_bytes: remote_bytes.filter(|_| shows_sizes),
+            });
             if only.is_some() && shows_sizes {
                 partitions.extend(own.iter().map(|replica| partition(replicas, replica)));
             }
         }
-        let mut reply = json!({"nodeId": self.facts.node_id, "time": counters.time_ms});
-        // `json!` would copy the lists.
-        reply["topics"] = topics.into();
-        reply["partitions"] = partitions.into();
-        Ok(reply)
+        Ok(NodeTopics { node_id: self.facts.node_id, time: counters.time_ms, topics, partitions })
     }
 
-    fn rebalances(&self, query: &Query) -> Result<Value, Failure> {
+    fn rebalances(&self, query: &Query) -> Result<Rebalances, Failure> {
         let coordinator = query.coordinator;
         let mut events = Vec::new();
         if let Some(group) = query.group.as_deref() {
@@ -289,12 +291,12 @@ impl Figures {
                 Some(format!("Broker {id} coordinates this group. Its console shows the recent rebalances."))
             }
         };
-        Ok(json!({
-            "nodeId": self.facts.node_id,
-            "coordinator": coordinator,
-            "notice": notice,
-            "events": events.iter().rev().map(|event| group_event(event, query.has_acls())).collect::<Value>(),
-        }))
+        Ok(Rebalances {
+            node_id: self.facts.node_id,
+            coordinator,
+            notice,
+            events: events.iter().rev().map(|event| group_event(event, query.has_acls())).collect(),
+        })
     }
 
     /// Refreshes the counters, and adds a new interval to the history.
@@ -304,13 +306,11 @@ impl Figures {
     ) -> Result<&'a Interval<Counters>, Failure> {
         let interval = Interval::refresh(slot, || Counters::read(&self.observer))?;
         let mut samples = self.samples();
-        if samples.back().is_none_or(|(time, _)| *time != interval.time_ms) {
-            samples.retain(|(time, _)| *time > interval.time_ms - HISTORY_MS);
+        if samples.back().is_none_or(|it| it.point.time != interval.time_ms) {
+            samples.retain(|it| it.point.time > interval.time_ms - HISTORY_MS);
             let excess = (samples.len() + 1).saturating_sub(SAMPLES_COUNT_MAX);
             samples.drain(..excess);
-            let mut sample = Sample::of(interval).to_json();
-            sample["shardLoads"] = interval.shard_loads().into();
-            samples.push_back((interval.time_ms, sample));
+            samples.push_back(Sample { point: sample::point(interval), shard_loads: interval.shard_loads() });
         }
         Ok(interval)
     }
@@ -319,60 +319,61 @@ impl Figures {
         self.readings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn samples(&self) -> MutexGuard<'_, VecDeque<(i64, Value)>> {
+    fn samples(&self) -> MutexGuard<'_, VecDeque<Sample>> {
         self.samples.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// A blocked shard makes the alerts unknown, and that is when the causes of slow requests matter most.
 fn combine(
-    alerts: Result<Vec<Value>, Failure>,
-    slow: Vec<Value>,
+    alerts: Result<Vec<Problem>, Failure>,
+    slow: Vec<Problem>,
     node_id: i32,
-) -> Result<Vec<Value>, Failure> {
+) -> Result<Vec<Problem>, Failure> {
     match alerts {
         Ok(alerts) => Ok([alerts, slow].concat()),
         Err(failure) if slow.is_empty() => Err(failure),
         Err(failure) => {
-            let unknown = json!({
-                "severity": "warning",
-                "kind": "alerts_unknown",
-                "title": format!("The alerts of node {node_id} are unknown"),
-                "cause": failure.message,
-                "manual": "monitoring.md#alerts",
-            });
+            let unknown = Problem {
+                severity: Severity::Warning,
+                kind: "alerts_unknown".to_owned(),
+                title: format!("The alerts of node {node_id} are unknown"),
+                cause: failure.message,
+                manual: Some("monitoring.md#alerts".to_owned()),
+                ..Problem::default()
+            };
             Ok([slow, vec![unknown]].concat())
         }
     }
 }
 
-fn partition(interval: &Interval<Replicas>, replica: &Replica) -> Value {
+fn partition(interval: &Interval<Replicas>, replica: &Replica) -> PartitionLoad {
     let report = &replica.report;
     let (records, bytes) = interval.before.growth(replica);
-    json!({
-        "topic": &*report.topic,
-        "partition": report.partition,
-        "shard": replica.shard,
-        "isLeader": report.is_led,
-        "isOffline": report.is_offline,
-        "recordsIn": interval.per_second(records),
-        "bytesIn": interval.per_second(bytes),
-        "sizeBytes": report.size_bytes,
-        "remoteBytes": report.remote.map(|remote| remote.size_bytes),
-        "logEndOffset": report.log_end.0.to_string(),
-    })
+    PartitionLoad {
+        topic: report.topic.to_string(),
+        partition: report.partition,
+        shard: replica.shard,
+        is_leader: report.is_led,
+        is_offline: report.is_offline,
+        records_in: interval.per_second(records),
+        bytes_in: interval.per_second(bytes),
+        size_bytes: report.size_bytes,
+        remote_bytes: report.remote.map(|remote| remote.size_bytes),
+        log_end_offset: Int64(report.log_end.0),
+    }
 }
 
-fn group_event(event: &GroupEvent, hides_topics: bool) -> Value {
+fn group_event(event: &GroupEvent, hides_topics: bool) -> node::GroupEvent {
     let kind = match event.kind {
-        GroupEventKind::RebalanceStarted => "rebalance_started",
-        GroupEventKind::RebalanceCompleted => "rebalance_completed",
-        GroupEventKind::Other => "other",
+        GroupEventKind::RebalanceStarted => node::GroupEventKind::RebalanceStarted,
+        GroupEventKind::RebalanceCompleted => node::GroupEventKind::RebalanceCompleted,
+        GroupEventKind::Other => node::GroupEventKind::Other,
     };
-    let mut fields: Map<_, _> =
-        event.fields(hides_topics).map(|field| (field.name.to_owned(), json!(field.value))).collect();
+    let mut fields: BTreeMap<_, _> =
+        event.fields(hides_topics).map(|field| (field.name.to_owned(), field.value.to_string())).collect();
     let reason = fields.remove("reason");
-    json!({"time": event.at.0, "kind": kind, "message": event.message, "reason": reason, "fields": fields})
+    node::GroupEvent { time: event.at.0, kind, message: event.message.to_owned(), reason, fields }
 }
 
 #[cfg(test)]
@@ -381,11 +382,9 @@ mod tests {
 
     #[test]
     fn slow_requests_are_problems_also_while_the_alerts_are_unknown() {
-        let problems = combine(Err(silent(0)), vec![json!({"kind": "slow_requests"})], 1).unwrap();
-        assert_eq!(
-            problems.iter().map(|it| &it["kind"]).collect::<Vec<_>>(),
-            ["slow_requests", "alerts_unknown"]
-        );
-        assert_eq!(combine(Err(silent(0)), Vec::new(), 1), Err(silent(0)));
+        let slow = Problem { kind: Problem::SLOW_REQUESTS.into(), ..Problem::default() };
+        let problems = combine(Err(silent(0)), vec![slow], 1).unwrap();
+        assert_eq!(Vec::from_iter(problems.iter().map(|it| &it.kind)), ["slow_requests", "alerts_unknown"]);
+        assert_eq!(combine(Err(silent(0)), Vec::new(), 1).unwrap_err(), silent(0));
     }
 }

@@ -1,5 +1,4 @@
 //! Serves the routes under `node/` from this node, and with the parameter `nodes` also from its peers.
-//! `tools/console/web/types/nodes.d.ts` defines the combined response.
 //!
 //! Invariant: a controller-only node queries no peer, because it cannot check a viewer's ACLs.
 
@@ -12,9 +11,12 @@ use crate::log;
 use crate::view::Facts;
 use crate::view::inter_broker::InterBroker;
 use console::NodeProblems;
+use console::api::nodes::{self, NodeResult};
+use console::api::problems::Problems;
 use console::call::{Call, Failure, Kind};
 use console::permissions::Permissions;
-use serde_json::{Value, json};
+use serde::Deserialize;
+use serde_json::Value;
 use shards::Observer;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -43,14 +45,12 @@ impl console::Node for Nodes {
         if let Some(peers) = &self.peers {
             let body = query.to_json().to_string().into();
             let problems_of = |figures: Value| {
-                let listed = figures["problems"].as_array().into_iter().flatten();
-                listed.filter(|it| it.is_object()).cloned().collect()
+                let read = Problems::deserialize(&figures).map(|it| it.problems);
+                read.map_err(|error| format!("Its response cannot be read: {error}."))
             };
             for id in peers.ids() {
-                nodes.push((
-                    id,
-                    peers.get(id, &body).map(|it| it.map(problems_of).map_err(Failure::unavailable)),
-                ));
+                let outcome = peers.get(id, &body);
+                nodes.push((id, outcome.map(|it| it.and_then(problems_of).map_err(Failure::unavailable))));
             }
         }
         Ok(nodes)
@@ -97,20 +97,15 @@ impl Nodes {
                     read => Some(read.map_err(|failure| failure.message)),
                 },
             };
-            let mut node = json!({"id": id, "figures": null, "error": null});
-            match outcome {
-                Some(Ok(figures)) => node["figures"] = figures,
-                Some(Err(why)) => node["error"] = why.into(),
-                None => {}
-            }
-            nodes.push(node);
+            nodes.push(match outcome.transpose() {
+                Ok(figures) => NodeResult { id, figures, error: None },
+                Err(why) => NodeResult { id, figures: None, error: Some(why) },
+            });
         }
         let cluster = self.peers.as_ref().and_then(|_| InterBroker::read(&self.observer));
         let brokers = cluster.iter().flat_map(|it| it.image.alive_brokers()).map(|broker| broker.id.0);
-        let unlisted: Value = brokers.filter(|id| !ids.contains(id)).collect();
-        let mut response = json!({"ids": ids, "unlisted": unlisted});
-        response["nodes"] = nodes.into();
-        Ok(response)
+        let unlisted = brokers.filter(|id| !ids.contains(id)).collect();
+        Ok(console::api::to_json(&nodes::Nodes { ids: ids.into_iter().collect(), unlisted, nodes }))
     }
 }
 

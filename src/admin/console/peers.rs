@@ -6,6 +6,7 @@
 //! - only configured addresses are contacted.
 
 use super::config::{Config, SECRET};
+use console::api::session::ErrorResponse;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -23,7 +24,8 @@ const IN_FLIGHT_COUNT_MAX: usize = 6;
 const ENTRIES_COUNT_MAX: usize = 32;
 const RESPONSE_SIZE_MAX: usize = 2 << 20;
 
-/// A peer's figures, or why there are none.
+/// A peer's figures, or why there are none. They reach the page as they are, with the fields of a later
+/// release.
 pub type Outcome = Result<Value, String>;
 /// Returns the certificates to trust, in PEM; empty for the public root CAs.
 pub type Trust = Box<dyn Fn() -> String + Send + Sync>;
@@ -162,7 +164,7 @@ pub fn target(cluster_id: &str, node_id: i32) -> String {
 
 fn outcome_of(status: u16, body: &[u8]) -> Outcome {
     let body: Value = serde_json::from_slice(body).unwrap_or_default();
-    match (status, body["error"]["message"].as_str()) {
+    match (status, ErrorResponse::message_of(&body)) {
         // A peer gets only routes that this node has.
         (404, Some(_)) => Err("It runs an earlier release of Corelog, which lacks this feature.".to_owned()),
         (_, Some(message)) => Err(format!("{message:.300}")),

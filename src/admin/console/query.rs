@@ -6,10 +6,11 @@
 use super::readings::image;
 use console::call::{Call, Failure, Kind, Method};
 use console::permissions::Permissions;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use shards::Observer;
 use shards::report::NAME_SIZE_MAX;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The query parameters that a peer gets. A new `nonce` bypasses the cache of the peers' responses.
 const PARAMS: [&str; 9] = ["since", "until", "seconds", "limit", "shard", "topic", "cause", "sort", "nonce"];
@@ -30,6 +31,29 @@ pub struct Query {
     /// The requested group, which the viewer may describe. `None` before the cluster has any group.
     pub group: Option<String>,
     pub coordinator: Option<i32>,
+}
+
+/// A query as a peer gets it. The peer may run another release.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct PeerQuery {
+    route: String,
+    params: BTreeMap<String, String>,
+    topics: Option<Topics>,
+    shows_sizes: bool,
+    shows_all_clients: bool,
+    shows_transactional_ids: bool,
+    principal: Option<String>,
+    group: Option<String>,
+    coordinator: Option<i32>,
+}
+
+#[derive(Serialize, Deserialize)]
+enum Topics {
+    #[serde(rename = "all")]
+    All,
+    #[serde(untagged)]
+    Named(BTreeSet<String>),
 }
 
 impl Query {
@@ -120,33 +144,36 @@ impl Query {
     }
 
     pub fn to_json(&self) -> Value {
-        let params = PARAMS.iter().filter_map(|name| Some((*name, self.call.param(name)?)));
-        json!({
-            "route": self.route(),
-            "params": params.collect::<Value>(),
-            "topics": self.topics.as_ref().map_or(json!("all"), |names| json!(names)),
-            "showsSizes": self.shows_sizes,
-            "showsAllClients": self.shows_all_clients,
-            "showsTransactionalIds": self.shows_transactional_ids,
-            "principal": self.principal,
-            "group": self.group,
-            "coordinator": self.coordinator,
+        let param = |name: &str| Some((name.to_owned(), self.call.param(name)?.to_owned()));
+        console::api::to_json(&PeerQuery {
+            route: self.route().to_owned(),
+            params: PARAMS.into_iter().filter_map(param).collect(),
+            topics: Some(self.topics.clone().map_or(Topics::All, Topics::Named)),
+            shows_sizes: self.shows_sizes,
+            shows_all_clients: self.shows_all_clients,
+            shows_transactional_ids: self.shows_transactional_ids,
+            principal: self.principal.clone(),
+            group: self.group.clone(),
+            coordinator: self.coordinator,
         })
     }
 
+    /// A malformed query has no route, and grants nothing.
     pub fn from_json(json: &Value) -> Self {
-        let text = |value: &Value| value.as_str().map(str::to_owned);
-        let params = PARAMS.iter().filter_map(|&name| Some((name.to_owned(), text(&json["params"][name])?)));
-        let names = json["topics"].as_array().into_iter().flatten().filter_map(text);
+        let query = PeerQuery::deserialize(json).unwrap_or_default();
         Self {
-            call: Call { query: params.collect(), ..call_of(json["route"].as_str().unwrap_or_default()) },
-            topics: (json["topics"] != "all").then(|| names.collect()),
-            shows_sizes: json["showsSizes"] == true,
-            shows_all_clients: json["showsAllClients"] == true,
-            shows_transactional_ids: json["showsTransactionalIds"] == true,
-            principal: text(&json["principal"]),
-            group: text(&json["group"]),
-            coordinator: json["coordinator"].as_i64().and_then(|id| id.try_into().ok()),
+            call: Call { query: query.params.into_iter().collect(), ..call_of(&query.route) },
+            topics: match query.topics {
+                Some(Topics::All) => None,
+                Some(Topics::Named(names)) => Some(names),
+                None => Some(BTreeSet::new()),
+            },
+            shows_sizes: query.shows_sizes,
+            shows_all_clients: query.shows_all_clients,
+            shows_transactional_ids: query.shows_transactional_ids,
+            principal: query.principal,
+            group: query.group,
+            coordinator: query.coordinator,
         }
     }
 }
@@ -168,6 +195,20 @@ pub fn no_route() -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn query_has_the_json_that_earlier_releases_write_and_read() {
+        for topics in [json!("all"), json!(["all", "orders"]), json!([])] {
+            let json = json!({
+                "route": "lag", "params": {"limit": "5"}, "topics": topics, "showsSizes": true,
+                "showsAllClients": false, "showsTransactionalIds": true, "principal": null, "group": "g",
+                "coordinator": 2,
+            });
+            assert_eq!(Query::from_json(&json).to_json(), json);
+            assert_eq!(Query::from_json(&json).shows("other"), topics == "all");
+        }
+    }
 
     #[test]
     fn malformed_query_grants_nothing() {

@@ -1,5 +1,5 @@
 //! Shows the recorded and the pending slow requests to one viewer, as a list and as problems of the overview.
-//! The crate `broker` decides the causes. `tools/console/web/types/latency.d.ts` defines the JSON.
+//! The crate `broker` decides the causes.
 //!
 //! Invariant: a topic or client that the viewer may not see is named nowhere, not even as a culprit.
 
@@ -7,9 +7,10 @@ use super::day::{Recorder, Slow};
 use super::query::Query;
 use super::readings::round;
 use crate::view::Facts;
+use console::api::latency::{self, CauseSummary, SilentCore, SlowRequests, Stuck, WaitingRequest};
+use console::api::problems::{Problem, RequestsOf, Severity};
 use console::call::Failure;
 use protocol::ApiKey;
-use serde_json::{Value, json};
 use shards::Pending;
 use shards::report::{Cause, SlowRequest, Stage, WatchdogReport, Work};
 use std::cmp::Reverse;
@@ -46,7 +47,7 @@ struct Waiting<'a> {
     api: Option<ApiKey>,
 }
 
-pub fn list(recorder: &Recorder, query: &Query, facts: &Facts, now_ms: i64) -> Result<Value, Failure> {
+pub fn list(recorder: &Recorder, query: &Query, facts: &Facts, now_ms: i64) -> Result<SlowRequests, Failure> {
     let call = &query.call;
     let seconds = call.parsed::<u32>("seconds")?.map(|seconds| now_ms - 1000 * i64::from(seconds));
     let since_ms = call.parsed("since")?.or(seconds).unwrap_or(i64::MIN);
@@ -60,32 +61,32 @@ pub fn list(recorder: &Recorder, query: &Query, facts: &Facts, now_ms: i64) -> R
     let (slow, pending) = recorder.slow(since_ms, until_ms);
     let is_wanted = |cause: &str| only.is_none_or(|only| only == cause);
     let summaries: Vec<Summary> = summaries(&slow, None).filter(|it| is_wanted(it.cause)).collect();
-    let causes = summaries.iter().map(|it| {
-        json!({
-            "cause": it.cause,
-            "culprit": it.culprits(query),
-            "count": it.count,
-            "worstMs": it.worst.first().map(|request| ms(request.delay)),
-        })
+    let causes = summaries.iter().map(|it| CauseSummary {
+        cause: it.cause.to_owned(),
+        count: it.count,
+        culprit: it.culprits(query),
+        worst_ms: it.worst.first().map(|request| ms(request.delay)),
     });
     let requests = slow.worst.iter().filter(|it| is_wanted(it.cause.name())).take(limit);
     let waiting: Vec<_> = pending.requests.iter().filter(|it| is_wanted(it.cause.name())).collect();
     // A silent core hides requests of any cause.
-    let silent = pending.silent.iter().map(|it| {
-        let culprit = culprit(&it.cause, query);
-        json!({"core": it.core, "cause": it.cause.name(), "culprit": culprit, "blockedMs": it.blocked_for.map(ms)})
+    let silent = pending.silent.iter().map(|it| SilentCore {
+        core: it.core,
+        cause: it.cause.name().to_owned(),
+        culprit: culprit(&it.cause, query),
+        blocked_ms: it.blocked_for.map(ms),
     });
     let watchdog = (until_ms >= now_ms).then(|| recorder.watchdog()).flatten();
-    Ok(json!({
-        "nodeId": facts.node_id,
-        "count": summaries.iter().map(|it| it.count).sum::<u64>(),
-        "causes": causes.collect::<Value>(),
-        "requests": requests.map(|request| row(request, query)).collect::<Value>(),
-        "waitingCount": if only.is_some() { waiting.len() } else { pending.count },
-        "waiting": waiting.iter().take(limit).map(|request| waiting_row(request, query)).collect::<Value>(),
-        "silent": silent.collect::<Value>(),
-        "stuck": watchdog.map(|it| stuck(&it, &facts.log_dirs)).unwrap_or_default(),
-    }))
+    Ok(SlowRequests {
+        node_id: facts.node_id,
+        count: summaries.iter().map(|it| it.count).sum(),
+        causes: causes.collect(),
+        requests: requests.map(|request| row(request, query)).collect(),
+        waiting: waiting.iter().take(limit).map(|request| waiting_row(request, query)).collect(),
+        waiting_count: if only.is_some() { waiting.len() } else { pending.count },
+        silent: silent.collect(),
+        stuck: watchdog.map(|it| stuck(&it, &facts.log_dirs)).unwrap_or_default(),
+    })
 }
 
 /// A problem for each cause. `slow` covers the last `WINDOW_MINUTES`, and `p99_ms` is the highest Produce p99
@@ -97,18 +98,17 @@ pub fn problems(
     query: &Query,
     node_id: i32,
     now_ms: i64,
-) -> Vec<Value> {
-    let problem = |title: String, cause: String, of: Option<&Summary>| {
-        json!({
-            "severity": "warning",
-            "kind": "slow_requests",
-            "title": title,
-            "cause": cause,
-            "manual": MANUAL,
-            "requests": of.map(|it| json!({"node": node_id, "cause": it.cause})),
-            "waitingMs": of.map_or(0.0, |it| ms(it.waiting.iter().map(|it| it.delay).sum())),
-            "delayMs": of.map_or(0.0, Summary::delay_ms),
-        })
+) -> Vec<Problem> {
+    let problem = |title: String, cause: String, of: Option<&Summary>| Problem {
+        severity: Severity::Warning,
+        kind: Problem::SLOW_REQUESTS.to_owned(),
+        title,
+        cause,
+        manual: Some(MANUAL.to_owned()),
+        requests: Some(of.map(|it| RequestsOf { node: node_id, cause: it.cause.to_owned() })),
+        waiting_ms: Some(of.map_or(0.0, |it| ms(it.waiting.iter().map(|it| it.delay).sum()))),
+        delay_ms: Some(of.map_or(0.0, Summary::delay_ms)),
+        others: None,
     };
     let (of_clients, mut shown): (Vec<Summary>, Vec<Summary>) =
         summaries(slow, Some(pending)).partition(|it| CAUSES_OF_CLIENTS.contains(&it.cause));
@@ -221,10 +221,10 @@ impl Summary<'_> {
     }
 }
 
-fn stuck(watchdog: &WatchdogReport, log_dirs: &[String]) -> Vec<Value> {
+fn stuck(watchdog: &WatchdogReport, log_dirs: &[String]) -> Vec<Stuck> {
     let dirs = watchdog.dirs.iter().zip(log_dirs).map(|(it, path)| (it, format!("log dir {path}")));
     let shards = watchdog.shards.iter().enumerate().map(|(shard, it)| (it, format!("shard {shard}")));
-    dirs.chain(shards).filter(|(it, _)| it.is_stuck).map(|(_, name)| json!({"name": name})).collect()
+    dirs.chain(shards).filter(|(it, _)| it.is_stuck).map(|(_, name)| Stuck { name }).collect()
 }
 
 fn culprit(cause: &Cause, query: &Query) -> String {
@@ -240,35 +240,39 @@ fn culprit(cause: &Cause, query: &Query) -> String {
     }
 }
 
-fn waiting_row(request: &SlowRequest, query: &Query) -> Value {
+fn waiting_row(request: &SlowRequest, query: &Query) -> WaitingRequest {
     let client = Some(request).filter(|it| query.shows_client(&it.principal));
     let partition = request.partition.as_ref().filter(|(topic, _)| query.shows(topic));
-    json!({
-        "shard": request.shard,
-        "api": request.api.name(),
-        "version": request.version,
-        "clientId": client.map(|it| query.client_id(&it.client_id, Some(&it.principal))),
-        "principal": client.map(|it| &it.principal),
-        "address": client.map(|it| it.address.to_string()),
-        "listener": request.listener,
-        "topic": partition.map(|(topic, _)| &**topic),
-        "partition": partition.map(|(_, index)| index),
-        "delayMs": ms(request.delay),
-        "cause": request.cause.name(),
-        "culprit": culprit(&request.cause, query),
-    })
+    WaitingRequest {
+        shard: request.shard,
+        api: request.api.name().to_owned(),
+        version: request.version,
+        client_id: client.map(|it| query.client_id(&it.client_id, Some(&it.principal)).to_owned()),
+        principal: client.map(|it| it.principal.clone()),
+        address: client.map(|it| it.address.to_string()),
+        listener: request.listener.clone(),
+        topic: partition.map(|(topic, _)| topic.to_string()),
+        partition: partition.map(|(_, index)| *index),
+        delay_ms: ms(request.delay),
+        cause: request.cause.name().to_owned(),
+        culprit: culprit(&request.cause, query),
+    }
 }
 
-fn row(request: &SlowRequest, query: &Query) -> Value {
-    const STAGES: [&str; Stage::ALL.len()] =
-        ["queueMs", "localMs", "remoteMs", "throttleMs", "responseQueueMs", "sendMs"];
-    let mut row = waiting_row(request, query);
-    row["time"] = request.ended_at.0.into();
-    row["totalMs"] = ms(request.times.total()).into();
-    for (name, stage) in STAGES.into_iter().zip(Stage::ALL) {
-        row[name] = ms(request.times.of(stage)).into();
+fn row(request: &SlowRequest, query: &Query) -> latency::SlowRequest {
+    let [queue_ms, local_ms, remote_ms, throttle_ms, response_queue_ms, send_ms] =
+        Stage::ALL.map(|stage| ms(request.times.of(stage)));
+    latency::SlowRequest {
+        request: waiting_row(request, query),
+        time: request.ended_at.0,
+        total_ms: ms(request.times.total()),
+        queue_ms,
+        local_ms,
+        remote_ms,
+        throttle_ms,
+        response_queue_ms,
+        send_ms,
     }
-    row
 }
 
 fn ms(time: Duration) -> f64 {
@@ -279,7 +283,9 @@ fn ms(time: Duration) -> f64 {
 mod tests {
     use super::super::day::tests::request;
     use super::*;
+    use console::api::to_json;
     use protocol::BrokerId;
+    use serde_json::{Value, json};
     use shards::SilentCore;
     use shards::report::DiskOperation;
     use shards::report::EventLoop;
@@ -291,7 +297,7 @@ mod tests {
 
     fn titles(slow: &Slow, p99_ms: f64, grants: Value) -> Vec<String> {
         let all = problems(slow, &Pending::default(), p99_ms, &Query::from_json(&grants), 1, 0);
-        all.iter().map(|it| it["title"].as_str().unwrap().to_owned()).collect()
+        all.into_iter().map(|it| it.title).collect()
     }
 
     #[test]
@@ -299,7 +305,7 @@ mod tests {
         let work = Work::Client { id: "loud".into(), address: ([192, 0, 2, 9], 1).into(), api: None };
         let request = request(1, 0, 900, Cause::BusyShard { shard: EventLoop::Shard(2), work });
         let seen = |grants: Value| {
-            let text = row(&request, &Query::from_json(&grants)).to_string()
+            let text = to_json(&row(&request, &Query::from_json(&grants))).to_string()
                 + &titles(&slow_of([request.clone()]), 0.0, grants).concat();
             let names = ["orders", "app", "alice", "192.0.2.1", "loud", "192.0.2.9"];
             names.into_iter().filter(|name| text.contains(name)).collect::<Vec<_>>().join(" ")
@@ -317,7 +323,7 @@ mod tests {
         request.client_id = "producer-pay".into();
         for (is_shown, count) in [(false, 0), (true, 3)] {
             let grants = json!({"showsAllClients": true, "showsTransactionalIds": is_shown});
-            let text = row(&request, &Query::from_json(&grants)).to_string()
+            let text = to_json(&row(&request, &Query::from_json(&grants))).to_string()
                 + &titles(&slow_of([request.clone()]), 0.0, grants).concat();
             assert_eq!(text.matches("pay").count(), count, "{text}");
         }
@@ -345,9 +351,7 @@ mod tests {
         let pending = Pending { requests, count: 2, silent: vec![blocked, late] };
         let all = problems(&Slow::default(), &pending, 0.0, &Query::from_json(&json!({})), 1, 0);
         assert_eq!(
-            all.iter()
-                .map(|it| format!("{} {}", it["title"], it["cause"]).replace('"', ""))
-                .collect::<Vec<_>>(),
+            all.iter().map(|it| format!("{} {}", it.title, it.cause)).collect::<Vec<_>>(),
             [
                 "Node 1 has slow requests: disk (write in /data) \
                  Requests are waiting for a shard that has been blocked for 3000 ms.",

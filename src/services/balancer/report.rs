@@ -2,9 +2,9 @@
 
 use crate::log;
 use crate::os::wall_clock;
+use console::api::balancer::{Balancer, BalancerMove, BalancerState, MoveEvent, MoveEventKind, MoveInFlight};
 use kafka_client::balance::{Event, MoveStatus, Status};
 use planner::Move;
-use serde_json::{Value, json};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
@@ -35,7 +35,7 @@ pub struct Report {
     /// Completed moves by reason, since the node started.
     pub completed_counts: BTreeMap<&'static str, u64>,
     /// The newest first.
-    events: VecDeque<Value>,
+    events: VecDeque<MoveEvent>,
 }
 
 pub fn current() -> MutexGuard<'static, Report> {
@@ -80,49 +80,52 @@ impl Report {
         self.status = status;
     }
 
-    /// The `Balancer` of `tools/console/web/types/node.d.ts`. `shows` is asked about the topic of each move,
-    /// and with `None` about the problems, which can name any topic.
-    pub fn to_json(&self, shows: impl Fn(Option<&str>) -> bool) -> Value {
+    /// `shows` is asked about the topic of each move, and with `None` about the problems, which can name any
+    /// topic.
+    pub fn for_viewer(&self, shows: impl Fn(Option<&str>) -> bool) -> Balancer {
         let status = &self.status;
         let moves = status.in_flight.iter().filter(|it| shows(Some(&it.planned.topic)));
-        json!({
-            "state": self.state.name(),
-            "activeBroker": self.active_broker,
-            "problems": shows(None).then_some(&status.problems),
-            "moves": moves.map(in_flight_json).collect::<Value>(),
-            "completedCount": status.completed_count,
-            "pendingCount": status.pending_count,
-            "copiedBytes": status.copied_bytes,
-            "remainingBytes": status.remaining_bytes,
-            "remainingMs": status.remaining_ms,
-            "events": self.events.iter().filter(|it| shows(it["topic"].as_str())).cloned().collect::<Value>(),
-        })
+        Balancer {
+            state: match self.state {
+                State::Off => BalancerState::Off,
+                State::Standby => BalancerState::Standby,
+                State::Balanced => BalancerState::Balanced,
+                State::Moving => BalancerState::Moving,
+                State::Waiting => BalancerState::Waiting,
+                State::Stalled => BalancerState::Stalled,
+            },
+            active_broker: self.active_broker,
+            problems: shows(None).then(|| status.problems.clone()),
+            moves: moves.map(in_flight_row).collect(),
+            completed_count: status.completed_count,
+            pending_count: status.pending_count,
+            copied_bytes: status.copied_bytes,
+            remaining_bytes: status.remaining_bytes,
+            remaining_ms: status.remaining_ms,
+            events: self.events.iter().filter(|it| shows(Some(&it.planned.topic))).cloned().collect(),
+        }
     }
 
     fn add_event(&mut self, event: &Event) {
         let (kind, planned, cause) = match event {
-            Event::Started(planned) => ("started", planned, None),
+            Event::Started(planned) => (MoveEventKind::Started, planned, None),
             Event::Completed(planned) => {
                 *self.completed_counts.entry(planned.reason.name()).or_default() += 1;
-                ("completed", planned, None)
+                (MoveEventKind::Completed, planned, None)
             }
-            Event::Stalled(planned, cause) => ("stalled", planned, Some(cause.to_string())),
-            Event::Abandoned(planned, why) => ("cancelled", planned, Some(why.clone())),
+            Event::Stalled(planned, cause) => (MoveEventKind::Stalled, planned, Some(cause.to_string())),
+            Event::Abandoned(planned, why) => (MoveEventKind::Cancelled, planned, Some(why.clone())),
             Event::Unregistered(_) | Event::Notice(_) => {
                 return log::info("balancer notice", &[("text", event)]);
             }
         };
         log_move(kind, planned, cause.as_deref());
-        let mut row = move_json(planned);
-        row["time"] = wall_clock().0.into();
-        row["kind"] = kind.into();
-        row["cause"] = cause.into();
-        self.events.push_front(row);
+        self.events.push_front(MoveEvent { planned: move_row(planned), time: wall_clock().0, kind, cause });
         self.events.truncate(EVENTS_COUNT_MAX);
     }
 }
 
-fn log_move(kind: &str, planned: &Move, cause: Option<&str>) {
+fn log_move(kind: MoveEventKind, planned: &Move, cause: Option<&str>) {
     let partition = format!("{}-{}", planned.topic, planned.partition);
     let [from, to] = [&planned.from, &planned.to].map(|ids| format!("{ids:?}").replace(' ', ""));
     let mut fields: Vec<log::Field> = vec![
@@ -136,26 +139,33 @@ fn log_move(kind: &str, planned: &Move, cause: Option<&str>) {
         fields.push(("why", cause));
     }
     let log = if cause.is_some() { log::warn } else { log::info };
-    log(&format!("balancer move {kind}"), &fields);
+    let message = match kind {
+        MoveEventKind::Started => "balancer move started",
+        MoveEventKind::Completed => "balancer move completed",
+        MoveEventKind::Stalled => "balancer move stalled",
+        MoveEventKind::Cancelled => "balancer move cancelled",
+    };
+    log(message, &fields);
 }
 
-fn move_json(planned: &Move) -> Value {
-    json!({
-        "topic": planned.topic,
-        "partition": planned.partition,
-        "from": planned.from,
-        "to": planned.to,
-        "reason": planned.reason.name(),
-        "reasonText": planned.reason.to_string(),
-    })
+fn move_row(planned: &Move) -> BalancerMove {
+    BalancerMove {
+        topic: planned.topic.clone(),
+        partition: planned.partition,
+        from: planned.from.clone(),
+        to: planned.to.clone(),
+        reason: planned.reason.name().to_owned(),
+        reason_text: planned.reason.to_string(),
+    }
 }
 
-fn in_flight_json(status: &MoveStatus) -> Value {
-    let mut row = move_json(&status.planned);
-    row["copiedBytes"] = status.copied_bytes.into();
-    row["remainingBytes"] = status.remaining_bytes.into();
-    row["stall"] = status.stall.map(|cause| cause.to_string()).into();
-    row
+fn in_flight_row(status: &MoveStatus) -> MoveInFlight {
+    MoveInFlight {
+        planned: move_row(&status.planned),
+        copied_bytes: status.copied_bytes,
+        remaining_bytes: status.remaining_bytes,
+        stall: status.stall.map(|cause| cause.to_string()),
+    }
 }
 
 #[cfg(test)]
@@ -183,7 +193,7 @@ mod tests {
         };
         let mut report = Report::default();
         report.update(State::Moving, status);
-        let json = report.to_json(|topic| topic == Some("orders")).to_string();
+        let json = console::api::to_json(&report.for_viewer(|topic| topic == Some("orders"))).to_string();
         assert_eq!((json.matches("orders").count(), json.matches("secret").count()), (2, 0));
     }
 }

@@ -1,9 +1,10 @@
 //! One call of the console's JSON API, and its result. It knows nothing of HTTP beyond methods and status
 //! codes.
 
+use crate::api::session::ApiError;
 use kafka_client::failure::{ErrorKind, Exception};
 use protocol::ErrorCode;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::str::FromStr;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +36,7 @@ pub struct Failure {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "ErrorCode", rename_all = "snake_case"))]
 pub enum Kind {
     Invalid,
     /// This failure ends the user's session.
@@ -43,7 +45,7 @@ pub enum Kind {
     Denied,
     ReadOnly,
     RecordsOff,
-    /// Rejected by a guard of the console.
+    /// Rejected by a guard of the console. A restart of the node changes the CSRF token.
     Forbidden,
     NotFound,
     Conflict,
@@ -111,15 +113,11 @@ impl Failure {
     pub fn noting(self, sentence: &str) -> Self {
         Self { message: format!("{}. {sentence}", self.message.trim_end_matches('.')), ..self }
     }
+}
 
-    /// The `ApiError` of `web/types/node.d.ts`.
-    #[must_use]
-    pub fn to_json(&self) -> Value {
-        let mut error = json!({"code": self.kind.code(), "message": self.message});
-        if let Some(class) = &self.kafka {
-            error["kafka"] = json!(class);
-        }
-        error
+impl From<Failure> for ApiError {
+    fn from(failure: Failure) -> Self {
+        Self { code: failure.kind.code().to_owned(), message: failure.message, kafka: failure.kafka }
     }
 }
 

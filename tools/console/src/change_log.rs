@@ -3,6 +3,10 @@
 //! Invariant: only the listed fields of a body are logged, because others may hold a password or a record.
 //! Of configs, only the names are logged.
 
+use crate::api::lists::Empty;
+use crate::api::maintenance::Maintenance;
+use crate::api::records::{Moved, Produced};
+use crate::api::topics::TopicCreated;
 use crate::call::{Call, Failure};
 use serde_json::Value;
 
@@ -39,18 +43,57 @@ pub fn describe(call: &Call) -> (String, String) {
     (field(target).unwrap_or_default(), details.join(" "))
 }
 
-/// The `result` field. A change that stops halfway may report that in its response, as `failure`.
-pub fn result(result: &Result<Value, Failure>) -> &str {
-    match result {
-        Err(failure) => failure.kind.code(),
-        Ok(response) => response["failure"]["code"].as_str().unwrap_or("ok"),
+/// What the log says of a change that has returned a response.
+#[derive(Default)]
+pub struct Outcome {
+    /// The code of the failure at which the change stopped halfway.
+    stopped_by: Option<String>,
+    /// The dead letters that a move has written, which may be fewer than its request lists.
+    moved: Option<Vec<String>>,
+}
+
+/// The response of a change.
+pub trait Logged {
+    fn outcome(&self) -> Outcome {
+        Outcome::default()
     }
 }
 
-/// The end of `detail` for a move of dead letters, which may have written fewer than its request lists.
-pub fn moved(result: &Result<Value, Failure>) -> String {
-    let Ok(response) = result else { return String::new() };
-    response.get("moved").map_or_default(|moved| format!(" moved={}", text("", moved)))
+impl Logged for Empty {}
+impl Logged for Maintenance {}
+impl Logged for Produced {}
+impl Logged for TopicCreated {}
+
+impl Logged for Moved {
+    fn outcome(&self) -> Outcome {
+        Outcome {
+            stopped_by: self.failure.as_ref().map(|it| it.code.clone()),
+            moved: Some(self.moved.clone()),
+        }
+    }
+}
+
+/// For a handler that builds its JSON by hand.
+impl Logged for Value {
+    fn outcome(&self) -> Outcome {
+        Outcome {
+            stopped_by: self["failure"]["code"].as_str().map(str::to_owned),
+            moved: self["moved"].as_array().map(|moved| moved.iter().map(|it| text("", it)).collect()),
+        }
+    }
+}
+
+/// The `result` field.
+pub fn result<'a>(result: Result<&'a Outcome, &Failure>) -> &'a str {
+    match result {
+        Err(failure) => failure.kind.code(),
+        Ok(outcome) => outcome.stopped_by.as_deref().unwrap_or("ok"),
+    }
+}
+
+/// The end of `detail` for a move of dead letters.
+pub fn moved(outcome: &Outcome) -> String {
+    outcome.moved.as_ref().map_or_default(|moved| format!(" moved={}", moved.join(",")))
 }
 
 fn text(key: &str, value: &Value) -> String {
@@ -78,12 +121,12 @@ fn offset_reset(row: &Value) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
 
     #[test]
     fn a_change_that_stopped_halfway_is_not_logged_as_ok() {
-        for (failure, expected) in [(Failure::denied("no").to_json(), "denied"), (Value::Null, "ok")] {
-            assert_eq!(result(&Ok(json!({"moved": ["0:1"], "failure": failure}))), expected);
+        for (failure, expected) in [(Some(Failure::denied("no").into()), "denied"), (None, "ok")] {
+            let response = Moved { moved: vec!["0:1".into()], failure, in_doubt: false };
+            assert_eq!(result(Ok(&response.outcome())), expected);
         }
     }
 }

@@ -11,7 +11,7 @@
 //! - It changes only what was meant. `kafka/changes/mod.rs` parses the names and lists of all changes, and a
 //!   dialog shows what its change will replace.
 //! - It does not state what it does not know. Unknown, hidden, partial and in doubt are values of their own
-//!   in `web/types/`, and never become 0, none, 100 % or failed.
+//!   in `api/`, and never become 0, none, 100 % or failed.
 //!
 //! Invariants:
 //! - the console never authenticates with the node's own credentials or certificate;
@@ -20,6 +20,7 @@
 #![forbid(unsafe_code)]
 
 pub mod access;
+pub mod api;
 mod assets;
 pub mod call;
 mod change_log;

@@ -33,7 +33,7 @@ pub fn transport(listener: &Listener, trusted: Option<String>) -> Props {
     props.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()
 }
 
-/// The name to show, and the SASL properties. `form` is the `SignIn` of `web/types/node.d.ts`.
+/// The name to show, and the SASL properties. `form` is the `SignIn` of `api/session.rs`.
 pub fn credentials(form: &Value, offered: &[Mechanism]) -> Result<(String, Props), Failure> {
     let field = |name: &str| {
         let text = form[name].as_str().filter(|text| !text.trim().is_empty() && text.len() <= FIELD_SIZE_MAX);

@@ -1,11 +1,13 @@
 //! Builds the console's HTTP responses, each with the headers that keep a browser from running or leaking its
 //! content.
 
+use crate::api::session::ErrorResponse;
+use crate::api::to_json;
 use crate::call::Failure;
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, LOCATION};
 use http::{HeaderName, HeaderValue, StatusCode};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 pub type Response = http::Response<Bytes>;
 
@@ -41,7 +43,8 @@ pub fn json(value: &Value) -> Response {
 /// A JSON error response, for the page's script.
 #[must_use]
 pub fn failure(failure: &Failure) -> Response {
-    new(status_of(failure), JSON, json!({"error": failure.to_json()}).to_string().into())
+    let body = to_json(&ErrorResponse { error: failure.clone().into() });
+    new(status_of(failure), JSON, body.to_string().into())
 }
 
 /// A plain-text error response, for when the page itself is not served.

@@ -6,9 +6,13 @@
 //! `corelog.console.changes`.
 
 use crate::access::{Access, User, lock};
+use crate::api::problems::Problem;
+use crate::api::session::{self, SessionState};
+use crate::api::{routes, to_json};
 use crate::call::{Call, Failure, Kind, Method};
 use crate::config::{CHANGES, Config, ENABLE, Listener, Mode};
 use crate::guard::{self, Peer, forbidden};
+use crate::kafka::Reply;
 use crate::permissions::Permissions;
 use crate::response::{self, Response};
 use crate::sessions::{Account, Attempts, RELEASE_AFTER, Session, Sessions};
@@ -20,7 +24,7 @@ use metadata::config::Props;
 use percent_encoding::percent_decode_str;
 use security::sasl::Mechanism;
 use security::secret::{Secret, SecretRng};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::fmt::Display;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
@@ -29,7 +33,7 @@ const CONTROLLER_NOTICE: &str =
     "This node is only a controller. Topics, groups and the other nodes are in the console of any broker.";
 
 /// A node's id, and the problems that its own metrics show; `None` while its response is pending.
-pub type NodeProblems = (i32, Option<Result<Vec<Value>, Failure>>);
+pub type NodeProblems = (i32, Option<Result<Vec<Problem>, Failure>>);
 
 /// The console's interface to the node that serves it.
 pub trait Node: Send + Sync {
@@ -225,13 +229,13 @@ impl Console {
             }
             _ => {}
         }
-        result.map(|body| response::json(&body))
+        result.map(|reply| response::json(&reply.body))
     }
 
-    fn dispatch(&self, job: &Job, access: Option<&mut Access>) -> Result<Value, Failure> {
+    fn dispatch(&self, job: &Job, access: Option<&mut Access>) -> Result<Reply, Failure> {
         let mut permissions = Permissions { access, has_authorizer: self.config.has_authorizer };
         if job.is_for_node() && job.call.method == Method::Get {
-            return self.node.figures(&job.call, &mut permissions);
+            return self.node.figures(&job.call, &mut permissions).map(Reply::from);
         }
         let access = permissions.access.as_mut().ok_or_else(|| Failure::unavailable(CONTROLLER_NOTICE))?;
         let has_user = job.session.is_some() || job.admin_user.is_some();
@@ -239,11 +243,12 @@ impl Console {
             let why = format!("Records are off without a sign-in. Set {ENABLE}=true and restart the node.");
             return Err(Failure::new(Kind::RecordsOff, why));
         }
-        let mut response = kafka::handle(&job.call, access)?;
-        if job.call.segments() == ["overview"] {
-            kafka::add_node_problems(&mut response, self.node.problems(&mut permissions));
+        if !routes::OVERVIEW.matches(&job.call) {
+            return kafka::handle(&job.call, access);
         }
-        Ok(response)
+        let mut overview = kafka::overview(&job.call, access)?;
+        kafka::add_node_problems(&mut overview, self.node.problems(&mut permissions));
+        Ok(to_json(&overview).into())
     }
 
     fn sign_in(&self, job: &Job) -> Result<Response, Failure> {
@@ -345,41 +350,42 @@ impl Console {
         response
     }
 
-    /// The `Session` of `web/types/node.d.ts`.
     fn describe(&self, session: Option<&Session>) -> Response {
         let (state, notice) = match &self.config.mode {
-            Mode::Open(_) => ("open", None),
-            Mode::SignIn(..) if session.is_some() => ("signed_in", None),
-            Mode::SignIn(..) => ("signed_out", None),
-            Mode::Unsupported(why) => ("unsupported", Some(why.as_str())),
-            Mode::Controller => ("controller", Some(CONTROLLER_NOTICE)),
+            Mode::Open(_) => (SessionState::Open, None),
+            Mode::SignIn(..) if session.is_some() => (SessionState::SignedIn, None),
+            Mode::SignIn(..) => (SessionState::SignedOut, None),
+            Mode::Unsupported(why) => (SessionState::Unsupported, Some(why.as_str())),
+            Mode::Controller => (SessionState::Controller, Some(CONTROLLER_NOTICE)),
         };
         let mechanisms = match &self.config.mode {
             Mode::SignIn(listener, _) if !listener.protocol.has_sasl() => vec![login::CERTIFICATE],
             Mode::SignIn(_, offered) => offered.iter().map(|mechanism| mechanism.name()).collect(),
             _ => Vec::new(),
         };
-        response::json(&json!({
-            "state": state,
-            "notice": notice,
-            "user": session.and_then(|session| session.user.name.as_deref()),
-            "mechanisms": mechanisms,
-            "csrfToken": self.csrf_token_of(session),
-            "changesAllowed": self.config.allows_changes,
-            "hasAcls": self.config.has_authorizer && matches!(state, "open" | "signed_in"),
-            "nodeId": self.config.home.node_id,
-            "clusterId": self.cluster_id,
-            "version": env!("CARGO_PKG_VERSION"),
+        response::json(&to_json(&session::Session {
+            state,
+            notice: notice.map(str::to_owned),
+            user: session.and_then(|session| session.user.name.clone()),
+            mechanisms: mechanisms.into_iter().map(str::to_owned).collect(),
+            csrf_token: self.csrf_token_of(session).to_owned(),
+            changes_allowed: self.config.allows_changes,
+            has_acls: self.config.has_authorizer
+                && matches!(state, SessionState::Open | SessionState::SignedIn),
+            node_id: self.config.home.node_id,
+            cluster_id: self.cluster_id.clone(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
         }))
     }
 
     /// Logs a change request, since the broker's own log shows only this host as the client.
-    fn log_change(&self, job: &Job, result: &Result<Value, Failure>) {
+    fn log_change(&self, job: &Job, result: &Result<Reply, Failure>) {
         let user = job.session.as_ref().and_then(|it| it.user.name.as_deref());
         let user = user.or(job.admin_user.as_deref()).unwrap_or("ANONYMOUS");
         let request = format!("{:?}", job.call.method).to_uppercase() + " " + &job.call.path.join("/");
         let (target, detail) = change_log::describe(&job.call);
-        let detail = detail + &change_log::moved(result);
+        let result = result.as_ref().map(|reply| &reply.outcome);
+        let detail = detail + &result.map_or_default(change_log::moved);
         let [user, request, target] = [user, &request, &target].map(|text| format!("{text:.300}"));
         self.node.log(
             "console change",

@@ -73,7 +73,7 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
 fn configs(id: i32, broker: &Broker, context: &mut Context<'_>) -> Value {
     let name = if broker.state == State::Up { id.to_string() } else { String::new() };
     match with_short_timeout(context.cluster(), |it| it.describe_configs(Resource::Broker, &name, false)) {
-        Ok(entries) => json!({"rows": entries.iter().map(config).collect::<Value>(), "error": null}),
+        Ok(entries) => json!({"rows": Vec::from_iter(entries.iter().map(config)), "error": null}),
         Err(exception) => json!({"rows": [], "error": warning(&exception.into())}),
     }
 }

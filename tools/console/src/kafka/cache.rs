@@ -2,7 +2,7 @@
 
 use crate::access::lock;
 use crate::call::{Call, Failure};
-use serde_json::Value;
+use std::any::Any;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -37,6 +37,9 @@ impl<T> Cached<T> {
     }
 }
 
+/// A response of its route's type.
+type Body = Arc<dyn Any + Send + Sync>;
+
 /// The latest responses, by route and query.
 #[derive(Debug, Default)]
 pub struct Responses(Mutex<VecDeque<Response>>);
@@ -46,22 +49,22 @@ struct Response {
     path: Vec<String>,
     query: Vec<(String, String)>,
     expires: Instant,
-    body: Value,
+    body: Body,
 }
 
 const RESPONSES_COUNT_MAX: usize = 8;
 
 impl Responses {
-    pub fn get(&self, call: &Call) -> Option<Value> {
+    pub fn get(&self, call: &Call) -> Option<Body> {
         let mut responses = lock(&self.0);
         let now = Instant::now();
         responses.retain(|response| response.expires > now);
         let found =
             responses.iter().find(|response| response.path == call.path && response.query == call.query);
-        found.map(|response| response.body.clone())
+        found.map(|response| Arc::clone(&response.body))
     }
 
-    pub fn insert(&self, call: &Call, body: Value, age_max: Duration) {
+    pub fn insert(&self, call: &Call, body: Body, age_max: Duration) {
         let mut responses = lock(&self.0);
         responses.truncate(RESPONSES_COUNT_MAX - 1);
         let path = call.path.clone();

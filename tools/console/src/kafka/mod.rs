@@ -1,7 +1,6 @@
 //! The routes that read and change the cluster through the Kafka protocol, as the signed-in user.
 //!
-//! `web/types/cluster.d.ts` has the routes and their JSON. They use only Kafka's own APIs, so any node may be
-//! Kafka's.
+//! They use only Kafka's own APIs, so any node may be Kafka's.
 //!
 //! Invariants:
 //! - what one user has read is never shown to another: every cache is in that user's `State`;
@@ -26,58 +25,77 @@ mod transactions;
 mod warnings;
 
 use crate::access::{Access, REQUEST_TIMEOUT};
-use crate::call::{Call, Failure, Kind, Method};
+use crate::api::overview::Overview;
+use crate::api::routes::{self, Route};
+use crate::api::to_json;
+use crate::call::{Call, Failure, Kind};
+use crate::change_log::{Logged, Outcome};
 use context::Context;
 pub use context::State;
 pub(crate) use overview::add_node_problems;
+use serde::Serialize;
 use serde_json::Value;
+use std::sync::Arc;
 use std::time::Instant;
 
-type Route = fn(&Call, &mut Context<'_>) -> Result<Value, Failure>;
+type Handler<Response> = fn(&Call, &mut Context<'_>) -> Result<Response, Failure>;
+
+pub(crate) struct Reply {
+    pub body: Value,
+    pub outcome: Outcome,
+}
+
+/// Runs the handler of the one route that the call matches.
+struct Router<'a> {
+    call: &'a Call,
+    context: Context<'a>,
+    reply: Option<Result<Reply, Failure>>,
+}
 
 /// Blocks until the response is complete.
-pub fn handle(call: &Call, access: &mut Access) -> Result<Value, Failure> {
-    let mut context = Context::new(access);
-    let context = &mut context;
-    match (call.method, call.segments().as_slice()) {
-        (Method::Get, ["overview"]) => cached(overview::get, call, context),
-        (Method::Get, ["broker"]) => cached(broker::get, call, context),
-        (Method::Get, ["reassignments"]) => cached(reassignments::list, call, context),
-        (Method::Get, ["permissions"]) => cached(operations::get, call, context),
-        (Method::Get, ["topics"]) => cached(topics::list, call, context),
-        (Method::Get, ["topic"]) => cached(topics::get, call, context),
-        (Method::Get, ["groups"]) => cached(groups::list, call, context),
-        (Method::Get, ["group"]) => cached(groups::get, call, context),
-        (Method::Get, ["group", "configs"]) => cached(groups::configs::get, call, context),
-        (Method::Get, ["group", "deliveries"]) => cached(groups::deliveries::get, call, context),
-        (Method::Get, ["transactions"]) => cached(transactions::get, call, context),
-        (Method::Get, ["access"]) => cached(principals::get, call, context),
-        (Method::Get, ["records"]) => records::get(call, context),
-        (Method::Get, ["records", "schemas"]) => changes::schemas::get(call, context),
-        (Method::Get, ["record"]) => records::whole::get(call, context),
-        (Method::Get, ["records", "move-back", "preview"]) => changes::resend::preview(call, context),
-        (Method::Get, ["groups", "reset", "preview"]) => changes::reset::preview(call, context),
-        (Method::Get, ["maintenance"]) => changes::maintenance::list(context),
-        (Method::Post, ["topics", "create"]) => change(changes::topics::create, call, context),
-        (Method::Post, ["topics", "configure"]) => change(changes::topics::configure, call, context),
-        (Method::Post, ["topics", "replicate"]) => change(changes::replication::post, call, context),
-        (Method::Post, ["topics", "empty"]) => change(changes::topics::empty, call, context),
-        (Method::Post, ["topics", "delete"]) => change(changes::topics::delete, call, context),
-        (Method::Post, ["records", "produce"]) => change(changes::produce::post, call, context),
-        (Method::Post, ["records", "resend"]) => change(changes::resend::again, call, context),
-        (Method::Post, ["records", "move-back"]) => change(changes::resend::move_back, call, context),
-        (Method::Post, ["groups", "reset"]) => change(changes::reset::apply, call, context),
-        (Method::Post, ["groups", "configure"]) => change(changes::groups::configure, call, context),
-        (Method::Post, ["groups", "delete"]) => change(changes::groups::delete, call, context),
-        (Method::Post, ["acls", "create"]) => change(changes::acls::create, call, context),
-        (Method::Post, ["acls", "delete"]) => change(changes::acls::delete, call, context),
-        (Method::Post, ["users", "set"]) => change(changes::users::set, call, context),
-        (Method::Post, ["users", "delete"]) => change(changes::users::delete, call, context),
-        (Method::Post, ["quotas", "set"]) => change(changes::quotas::set, call, context),
-        (Method::Post, ["brokers", "drain"]) => change(changes::maintenance::drain, call, context),
-        (Method::Post, ["brokers", "restore"]) => change(changes::maintenance::restore, call, context),
-        _ => Err(Failure::not_found("The console has no such route.")),
-    }
+pub(crate) fn handle(call: &Call, access: &mut Access) -> Result<Reply, Failure> {
+    let mut router = Router { call, context: Context::new(access), reply: None };
+    router.cached(routes::BROKER.untyped(), broker::get);
+    router.cached(routes::REASSIGNMENTS, reassignments::list);
+    router.cached(routes::PERMISSIONS, operations::get);
+    router.cached(routes::TOPICS, topics::list);
+    router.cached(routes::TOPIC, topics::get);
+    router.cached(routes::GROUPS, groups::list);
+    router.cached(routes::GROUP, groups::get);
+    router.cached(routes::GROUP_CONFIGS, groups::configs::get);
+    router.cached(routes::DELIVERIES, groups::deliveries::get);
+    router.cached(routes::TRANSACTIONS.untyped(), transactions::get);
+    router.cached(routes::ACCESS, principals::get);
+    router.read(routes::RECORDS.untyped(), records::get);
+    router.read(routes::SCHEMAS, changes::schemas::get);
+    router.read(routes::RECORD.untyped(), records::whole::get);
+    router.read(routes::PREVIEW_MOVE.untyped(), changes::resend::preview);
+    router.read(routes::PREVIEW_RESET, changes::reset::preview);
+    router.read(routes::MAINTENANCE.untyped(), |_, context| changes::maintenance::list(context));
+    router.change(routes::CREATE_TOPIC, changes::topics::create);
+    router.change(routes::CONFIGURE_TOPIC, changes::topics::configure);
+    router.change(routes::REPLICATE_TOPIC.untyped(), changes::replication::post);
+    router.change(routes::EMPTY_TOPIC, changes::topics::empty);
+    router.change(routes::DELETE_TOPIC, changes::topics::delete);
+    router.change(routes::PRODUCE.untyped(), changes::produce::post);
+    router.change(routes::RESEND.untyped(), changes::resend::again);
+    router.change(routes::MOVE_BACK.untyped(), changes::resend::move_back);
+    router.change(routes::RESET_GROUP, changes::reset::apply);
+    router.change(routes::CONFIGURE_GROUP, changes::groups::configure);
+    router.change(routes::DELETE_GROUP, changes::groups::delete);
+    router.change(routes::CREATE_ACLS, changes::acls::create);
+    router.change(routes::DELETE_ACL, changes::acls::delete);
+    router.change(routes::SET_USER.untyped(), changes::users::set);
+    router.change(routes::DELETE_USER.untyped(), changes::users::delete);
+    router.change(routes::SET_QUOTAS, changes::quotas::set);
+    router.change(routes::DRAIN.untyped(), changes::maintenance::drain);
+    router.change(routes::RESTORE.untyped(), changes::maintenance::restore);
+    router.reply.unwrap_or_else(|| Err(Failure::not_found("The console has no such route.")))
+}
+
+/// The overview without the problems of the nodes' metrics. It blocks.
+pub(crate) fn overview(call: &Call, access: &mut Access) -> Result<Overview, Failure> {
+    cached(overview::get, call, &mut Context::new(access)).map(Arc::unwrap_or_clone)
 }
 
 /// Every route that reads records starts with one of these segments.
@@ -85,20 +103,51 @@ pub(crate) fn reads_records(call: &Call) -> bool {
     matches!(call.segments()[..], ["record" | "records", ..])
 }
 
-fn cached(route: Route, call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    if let Some(response) = context.state.responses.get(call) {
+impl From<Value> for Reply {
+    fn from(body: Value) -> Self {
+        Self { body, outcome: Outcome::default() }
+    }
+}
+
+impl Router<'_> {
+    fn read<R: Serialize>(&mut self, route: Route<R>, handler: Handler<R>) {
+        if route.matches(self.call) {
+            self.reply = Some(handler(self.call, &mut self.context).map(|it| to_json(&it).into()));
+        }
+    }
+
+    fn cached<R: Serialize + Send + Sync + 'static>(&mut self, route: Route<R>, handler: Handler<R>) {
+        if route.matches(self.call) {
+            self.reply = Some(cached(handler, self.call, &mut self.context).map(|it| to_json(&*it).into()));
+        }
+    }
+
+    fn change<R: Serialize + Logged>(&mut self, route: Route<R>, handler: Handler<R>) {
+        if route.matches(self.call) {
+            let response = change(handler, self.call, &mut self.context);
+            self.reply = Some(response.map(|it| Reply { body: to_json(&it), outcome: it.outcome() }));
+        }
+    }
+}
+
+fn cached<R: Send + Sync + 'static>(
+    handler: Handler<R>,
+    call: &Call,
+    context: &mut Context<'_>,
+) -> Result<Arc<R>, Failure> {
+    if let Some(response) = context.state.responses.get(call).and_then(|it| it.downcast().ok()) {
         return Ok(response);
     }
-    let response = route(call, context)?;
+    let response = Arc::new(handler(call, context)?);
     context.state.responses.insert(call, response.clone(), context.state.cache_time());
     Ok(response)
 }
 
-fn change(route: Route, call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+fn change<R>(handler: Handler<R>, call: &Call, context: &mut Context<'_>) -> Result<R, Failure> {
     const HOW_TO_CHECK: &str = "The change may still take effect. Wait until the overview shows no problem with \
                                 a broker or controller, and look for the change on its page before you repeat it.";
     let started = Instant::now();
-    let response = route(call, context);
+    let response = handler(call, context);
     // A change that failed may have been applied in part.
     context.state.clear_caches();
     response.map_err(|failure| {

@@ -1,7 +1,8 @@
 //! The user's authorized operations on the cluster, a topic or a group (KIP-430), from which the page decides
-//! what to offer. `web/types/permissions.d.ts` has the JSON.
+//! what to offer.
 
 use super::context::{Context, check_name};
+use crate::api::permissions::{Operation, Permissions};
 use crate::call::{Call, Failure, Kind};
 use kafka_client::cluster::{Route, checked};
 use protocol::ErrorCode;
@@ -9,21 +10,20 @@ use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
 use protocol::client::describe_groups::DescribeGroupsRequest;
 use protocol::client::metadata::{MetadataRequest, MetadataRequestTopic};
 use protocol::enums::AclOperation;
-use serde_json::{Value, json};
 
-const REPORTED: [AclOperation; 9] = [
-    AclOperation::Read,
-    AclOperation::Write,
-    AclOperation::Create,
-    AclOperation::Delete,
-    AclOperation::Alter,
-    AclOperation::Describe,
-    AclOperation::DescribeConfigs,
-    AclOperation::AlterConfigs,
-    AclOperation::ClusterAction,
+const REPORTED: [(AclOperation, Operation); 9] = [
+    (AclOperation::Read, Operation::Read),
+    (AclOperation::Write, Operation::Write),
+    (AclOperation::Create, Operation::Create),
+    (AclOperation::Delete, Operation::Delete),
+    (AclOperation::Alter, Operation::Alter),
+    (AclOperation::Describe, Operation::Describe),
+    (AclOperation::DescribeConfigs, Operation::DescribeConfigs),
+    (AclOperation::AlterConfigs, Operation::AlterConfigs),
+    (AclOperation::ClusterAction, Operation::ClusterAction),
 ];
 
-pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Permissions, Failure> {
     call.query.iter().try_for_each(|(_, name)| check_name("name", name))?;
     let bits = match ["topic", "group", "newTopic"].map(|key| call.param(key)) {
         [None, None, None] => of_cluster(context)?,
@@ -34,8 +34,8 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         [None, None, Some(_)] => 0,
         _ => return Err(Failure::invalid("Only one of topic, group and newTopic may be given.")),
     };
-    let allowed = REPORTED.into_iter().filter(|operation| bits & bit(*operation) != 0);
-    Ok(json!({"operations": allowed.map(AclOperation::name).collect::<Value>()}))
+    let allowed = REPORTED.into_iter().filter(|(operation, _)| bits & bit(*operation) != 0);
+    Ok(Permissions { operations: allowed.map(|(_, reported)| reported).collect() })
 }
 
 fn bit(operation: AclOperation) -> i32 {

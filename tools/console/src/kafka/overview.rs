@@ -3,22 +3,29 @@
 use super::brokers::{Brokers, TIMEOUT};
 use super::context::{Context, is_internal};
 use super::log_dirs::LogDirs;
-use super::page::Page;
-use super::warnings::{Warnings, warning};
+use super::page::{Page, known};
+use super::warnings::Warnings;
+use crate::api::lists::{self, Int64, Warning};
+use crate::api::overview::{
+    self as api, BrokerState, BrokerSummary, NodeSoftware, Overview, PartitionReplicas,
+};
+use crate::api::overview::{PartitionSample, PartitionState, QuorumReplica, QuorumRole, UnhealthyPartition};
+use crate::api::problems::{Problem, Severity};
 use crate::call::{Call, Failure, Kind};
 use crate::{NodeProblems, merge_slow_problems};
-use kafka_client::cluster::{Cluster, Route};
+use kafka_client::cluster::{Cluster, Partition, Route};
 use kafka_client::health::broker_configs::BrokerConfigs;
 use kafka_client::health::brokers::{self, Broker, State};
-use kafka_client::health::partitions::Degraded;
-use kafka_client::health::software::ByNode;
-use kafka_client::health::{problems, quorum, report};
+use kafka_client::health::partitions::{Degraded, Partitions};
+use kafka_client::health::software::{ByNode, Software};
+use kafka_client::health::{problems, quorum};
 use protocol::ErrorCode;
 use protocol::enums::AclOperation;
-use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+const SAMPLE_COUNT_MAX: usize = 50;
+
+pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Overview, Failure> {
     let connections = context.brokers()?;
     let topics = context.topics()?;
     let mut warnings = Warnings::default();
@@ -42,50 +49,70 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     }
     let problems = problems::find(&brokers, &quorum, &degraded);
     let is_current = !quorum.as_ref().is_err_and(|exception| exception.is(ErrorCode::RequestTimedOut));
-    let counted = |partitions, is_known: bool| {
-        let mut counted = json!(report::Sample::new(partitions));
-        counted["count"] = is_known.then(|| counted["count"].take()).into();
-        counted
-    };
     let quorum = warnings
         .ok("The quorum is unknown, and leaders are shown as last known", quorum.map_err(Failure::from));
     let page = Page::of(call)?;
     let software = context.software(&connections, &voters)?;
-    Ok(json!({
-        "clusterId": connections.registry.cluster_id,
-        "problems": Vec::from_iter(problems.iter().map(report::Problem::new)),
-        "brokers": brokers.iter().map(|(id, broker)| broker_json(*id, broker, &dirs, &software)).collect::<Value>(),
-        "quorum": quorum.as_ref().map(|quorum| report::Quorum::new(quorum, &software)),
-        "topicCount": topics.0.len(),
-        "partitionCount": topics.partitions().count(),
-        "offline": counted(&degraded.offline, is_current),
-        "underMinIsr": counted(&degraded.under_min_isr, is_current && is_min_isr_known),
-        "underReplicated": counted(&degraded.under_replicated, is_current),
-        "unhealthy": unhealthy(&degraded, &page),
-        "warnings": warnings.to_json(),
-    }))
+    let row = |(id, broker): (&i32, &Broker)| api::Broker {
+        summary: summary(*id, broker, &software),
+        error: dirs.brokers.get(id).and_then(|dirs| dirs.as_ref().err()).map(Warning::from),
+    };
+    Ok(Overview {
+        cluster_id: connections.registry.cluster_id.clone(),
+        problems: problems.into_iter().map(Problem::from).collect(),
+        has_pending_nodes: None,
+        brokers: brokers.iter().map(row).collect(),
+        quorum: quorum.map(|quorum| quorum_of(&quorum, &software)),
+        topic_count: topics.0.len(),
+        partition_count: topics.partitions().count(),
+        offline: sample(&degraded.offline, is_current),
+        under_min_isr: sample(&degraded.under_min_isr, is_current && is_min_isr_known),
+        under_replicated: sample(&degraded.under_replicated, is_current),
+        unhealthy: unhealthy(&degraded, &page),
+        warnings: warnings.list(),
+    })
+}
+
+fn sample(partitions: &Partitions<'_>, is_count_known: bool) -> PartitionSample {
+    let first = partitions.iter().take(SAMPLE_COUNT_MAX);
+    PartitionSample {
+        count: is_count_known.then_some(partitions.len()),
+        partitions: first.map(|(topic, partition)| replicas_of(topic, partition)).collect(),
+    }
 }
 
 /// Each partition once, with its worst state. The users' topics come first.
-fn unhealthy(degraded: &Degraded<'_>, page: &Page) -> Value {
+fn unhealthy(degraded: &Degraded<'_>, page: &Page) -> lists::Page<UnhealthyPartition> {
     let Degraded { offline, under_min_isr, under_replicated, .. } = degraded;
-    let lists =
-        [("offline", offline), ("under_min_isr", under_min_isr), ("under_replicated", under_replicated)];
+    let lists = [
+        (PartitionState::Offline, offline),
+        (PartitionState::UnderMinIsr, under_min_isr),
+        (PartitionState::UnderReplicated, under_replicated),
+    ];
     let mut rows = Vec::new();
     let mut seen = BTreeSet::new();
     for (state, list) in lists {
         rows.extend(list.iter().filter(|(topic, it)| seen.insert((*topic, it.index))).map(|it| (state, it)));
     }
     rows.sort_by_key(|(_, (topic, _))| is_internal(topic));
-    page.to_json(rows, |(state, (topic, partition))| {
-        let mut row = json!(report::Partition::new(topic, partition));
-        row["state"] = state.into();
-        row
+    page.rows(rows, |(state, (topic, partition))| UnhealthyPartition {
+        partition: replicas_of(topic, partition),
+        state,
     })
 }
 
+fn replicas_of(topic: &str, partition: &Partition) -> PartitionReplicas {
+    PartitionReplicas {
+        topic: topic.to_owned(),
+        partition: partition.index,
+        leader: known(partition.leader),
+        replicas: partition.replicas.clone(),
+        isr: partition.isr.clone(),
+    }
+}
+
 /// Adds the problems that the nodes' metrics show to a response of [`get`].
-pub fn add_node_problems(overview: &mut Value, nodes: Result<Vec<NodeProblems>, Failure>) {
+pub fn add_node_problems(overview: &mut Overview, nodes: Result<Vec<NodeProblems>, Failure>) {
     // The warning about the quorum already names the missing permission.
     if nodes.as_ref().is_err_and(|failure| failure.kind == Kind::Denied) {
         return;
@@ -93,22 +120,18 @@ pub fn add_node_problems(overview: &mut Value, nodes: Result<Vec<NodeProblems>, 
     let mut problems = Vec::new();
     let mut warnings = Warnings::default();
     for (id, result) in warnings.ok("The problems of this node are unknown", nodes).unwrap_or_default() {
-        let mut brokers = overview["brokers"].as_array().into_iter().flatten();
-        let is_reported_down = brokers.any(|broker| broker["id"] == id && broker["state"] != "up");
+        let mut brokers = overview.brokers.iter().map(|it| &it.summary);
+        let is_reported_down = brokers.any(|it| it.id == id && it.state != BrokerState::Up);
         match result {
             Some(Ok(rows)) => problems.extend(rows),
             _ if is_reported_down => {}
-            None => overview["hasPendingNodes"] = true.into(),
+            None => overview.has_pending_nodes = Some(true),
             Some(Err(failure)) => warnings.add(&format!("The problems of node {id} are unknown"), &failure),
         }
     }
-    for (key, rows) in [("problems", merge_slow_problems(problems).into()), ("warnings", warnings.to_json())]
-    {
-        if let (Some(list), Value::Array(rows)) = (overview[key].as_array_mut(), rows) {
-            list.extend(rows);
-            list.sort_by_key(|row| row["severity"] != "critical");
-        }
-    }
+    overview.problems.extend(merge_slow_problems(problems));
+    overview.problems.sort_by_key(|problem| problem.severity != Severity::Critical);
+    overview.warnings.extend(warnings.list());
 }
 
 pub fn with_log_dirs(mut brokers: BTreeMap<i32, Broker>, dirs: &LogDirs) -> BTreeMap<i32, Broker> {
@@ -141,8 +164,79 @@ fn load_configs(brokers: &mut BTreeMap<i32, Broker>, connections: &Brokers, warn
     }
 }
 
-fn broker_json(id: i32, broker: &Broker, dirs: &LogDirs, software: &ByNode) -> Value {
-    let mut row = json!(report::Broker::new(id, broker, software));
-    row["error"] = dirs.brokers.get(&id).and_then(|dirs| dirs.as_ref().err()).map(warning).into();
-    row
+pub fn summary(id: i32, broker: &Broker, software: &ByNode) -> BrokerSummary {
+    let registration = broker.registration.as_ref();
+    let log_dir = |dir: &brokers::LogDir| api::LogDir {
+        path: dir.path.clone(),
+        error: dir.error.clone(),
+        cordoned: dir.is_cordoned,
+        total_bytes: dir.total_bytes,
+        usable_bytes: dir.usable_bytes,
+        size_bytes: dir.size_bytes,
+        replica_count: dir.replica_count,
+    };
+    BrokerSummary {
+        id,
+        host: registration.map(|it| it.host.to_string()),
+        port: registration.map(|it| it.port),
+        rack: registration.and_then(|it| it.rack.as_deref()).map(str::to_owned),
+        state: match broker.state {
+            State::Up => BrokerState::Up,
+            State::Fenced => BrokerState::Fenced,
+            State::Unreachable(_) => BrokerState::Unreachable,
+        },
+        leader_count: broker.leader_count,
+        replica_count: broker.replica_count,
+        log_dirs: broker.dirs.as_ref().map(|dirs| dirs.iter().map(log_dir).collect()),
+        software: software_of(id, software),
+    }
+}
+
+fn quorum_of(quorum: &quorum::Quorum, software: &ByNode) -> api::Quorum {
+    let end = quorum.current_voters.iter().map(|voter| voter.log_end_offset).max().unwrap_or(0);
+    let role = |id| if id == quorum.leader_id { QuorumRole::Leader } else { QuorumRole::Follower };
+    let voters = quorum.current_voters.iter().map(|voter| (voter, role(voter.replica_id)));
+    let observers = quorum.observers.iter().map(|observer| (observer, QuorumRole::Observer));
+    let mut replicas = Vec::from_iter(voters.chain(observers).map(|(replica, role)| QuorumReplica {
+        id: replica.replica_id,
+        role,
+        log_end_offset: Int64(replica.log_end_offset),
+        lag: end.saturating_sub(replica.log_end_offset.max(0)).max(0),
+        last_fetch_ms: known(replica.last_fetch_timestamp),
+        last_caught_up_ms: known(replica.last_caught_up_timestamp),
+        software: software_of(replica.replica_id, software),
+    }));
+    replicas.sort_by_key(|replica| (replica.role == QuorumRole::Observer, replica.id));
+    api::Quorum {
+        leader_id: known(quorum.leader_id),
+        leader_epoch: quorum.leader_epoch,
+        high_watermark: Int64(quorum.high_watermark),
+        replicas,
+    }
+}
+
+fn software_of(id: i32, software: &ByNode) -> NodeSoftware {
+    match software.get(&id) {
+        Some(Software::Corelog(version)) => {
+            NodeSoftware { software: Some(api::Software::Corelog), corelog_version: Some(version.clone()) }
+        }
+        Some(Software::Kafka) => NodeSoftware { software: Some(api::Software::Kafka), corelog_version: None },
+        None => NodeSoftware { software: None, corelog_version: None },
+    }
+}
+
+impl From<problems::Problem> for Problem {
+    fn from(problem: problems::Problem) -> Self {
+        Self {
+            severity: match problem.severity {
+                problems::Severity::Critical => Severity::Critical,
+                problems::Severity::Warning => Severity::Warning,
+            },
+            kind: problem.kind.to_owned(),
+            manual: problem.manual().map(str::to_owned),
+            title: problem.title,
+            cause: problem.cause,
+            ..Self::default()
+        }
+    }
 }

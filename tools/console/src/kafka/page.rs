@@ -1,7 +1,8 @@
 //! Searching, ordering and paging of lists, and numbers in JSON.
 
+use crate::api::{lists, to_json};
 use crate::call::{Call, Failure};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 pub struct Page {
     skip: usize,
@@ -38,12 +39,13 @@ impl Page {
         rows.into_iter().skip(self.skip).take(self.limit).collect()
     }
 
-    /// A `Page` of `cluster.d.ts`.
+    /// Like [`Self::select`], with each row as the response has it.
+    pub fn rows<T, Row>(&self, rows: Vec<T>, row: impl FnMut(T) -> Row) -> lists::Page<Row> {
+        lists::Page { total: rows.len(), rows: self.select(rows).into_iter().map(row).collect() }
+    }
+
     pub fn to_json<T>(&self, rows: Vec<T>, row: impl FnMut(T) -> Value) -> Value {
-        let total = rows.len();
-        let mut page = json!({"total": total});
-        page["rows"] = self.select(rows).into_iter().map(row).collect();
-        page
+        to_json(&self.rows(rows, row))
     }
 }
 

@@ -7,11 +7,11 @@ use super::log_dirs::{Log, LogDirs};
 use super::overview::with_short_timeout;
 use super::page::{Page, sum};
 use super::warnings::Warnings;
+use crate::api::reassignments::{self as api, Places, Reassignments};
 use crate::call::{Call, Failure};
 use kafka_client::admin::topics::Reassignment;
 use kafka_client::cluster::{Partition, Route};
 use kafka_client::health::brokers::Registry;
-use serde_json::{Value, json};
 
 struct Move<'a> {
     topic: &'a str,
@@ -30,7 +30,7 @@ struct Progress {
     total_bytes: i64,
 }
 
-pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Reassignments, Failure> {
     let page = Page::of(call)?;
     let broker = call.parsed::<i32>("broker")?;
     let running = with_short_timeout(context.cluster(), |it| it.reassignments_at(Route::Any, None));
@@ -60,10 +60,8 @@ pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let remaining =
         moves.iter().map(|it| it.progress(&dirs).map(|it| it.total_bytes.saturating_sub(it.copied_bytes)));
     let remaining_bytes = sum(remaining);
-    let mut response = page.to_json(moves, |it| it.to_json(&brokers.registry, &dirs));
-    response["remainingBytes"] = remaining_bytes.into();
-    response["warnings"] = warnings.to_json();
-    Ok(response)
+    let page = page.rows(moves, |it| it.row(&brokers.registry, &dirs));
+    Ok(Reassignments { page, remaining_bytes, warnings: warnings.list() })
 }
 
 impl Move<'_> {
@@ -111,23 +109,25 @@ impl Move<'_> {
         })
     }
 
-    fn to_json(&self, registry: &Registry, dirs: &LogDirs) -> Value {
-        let mut row = match self.kind {
+    fn row(&self, registry: &Registry, dirs: &LogDirs) -> api::Reassignment {
+        let places = match self.kind {
             MoveKind::Brokers(Reassignment { replicas, adding, removing }) => {
-                let without =
-                    |ids: &[i32]| replicas.iter().copied().filter(|id| !ids.contains(id)).collect::<Value>();
-                json!({"kind": "brokers", "from": without(adding), "to": without(removing)})
+                let without = |ids: &[i32]| replicas.iter().copied().filter(|id| !ids.contains(id)).collect();
+                Places::Brokers { from: without(adding), to: without(removing) }
             }
             MoveKind::LogDirs { current, future } => {
-                json!({"kind": "log_dirs", "broker": future.broker, "from": dirs.path(current), "to": dirs.path(future)})
+                let path = |log| dirs.path(log).map(str::to_owned);
+                Places::LogDirs { broker: future.broker, from: path(current), to: path(future) }
             }
         };
         let progress = self.progress(dirs);
-        row["topic"] = self.topic.into();
-        row["partition"] = self.partition.index.into();
-        row["copiedBytes"] = progress.map(|it| it.copied_bytes).into();
-        row["totalBytes"] = progress.map(|it| it.total_bytes).into();
-        row["stall"] = self.stall(registry, dirs).into();
-        row
+        api::Reassignment {
+            topic: self.topic.to_owned(),
+            partition: self.partition.index,
+            copied_bytes: progress.map(|it| it.copied_bytes),
+            total_bytes: progress.map(|it| it.total_bytes),
+            stall: self.stall(registry, dirs),
+            places,
+        }
     }
 }

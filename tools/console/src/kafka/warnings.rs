@@ -1,7 +1,9 @@
 //! The failures of parts of a response, which the page shows in place.
 
+use crate::api::lists::{Warning, WarningKind};
+use crate::api::to_json;
 use crate::call::{Failure, Kind};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 /// A list of failures without duplicates.
 #[derive(Clone, Debug, Default)]
@@ -30,18 +32,32 @@ impl Warnings {
         self.0.first()
     }
 
+    pub fn list(&self) -> Vec<Warning> {
+        self.0.iter().map(Warning::from).collect()
+    }
+
     pub fn to_json(&self) -> Value {
         self.0.iter().map(warning).collect()
     }
 }
 
+impl From<&Failure> for Warning {
+    fn from(failure: &Failure) -> Self {
+        let kind = match (failure.kind, failure.kafka.as_deref()) {
+            (_, Some("UnsupportedVersionException" | "SecurityDisabledException")) => {
+                WarningKind::Unsupported
+            }
+            (Kind::Denied, _) => WarningKind::Denied,
+            (Kind::NotFound, _) => WarningKind::NotFound,
+            (Kind::Invalid, _) => WarningKind::Invalid,
+            _ => WarningKind::Unavailable,
+        };
+        Self { kind, message: failure.message.clone() }
+    }
+}
+
 pub fn warning(failure: &Failure) -> Value {
-    let kind = match (failure.kind, failure.kafka.as_deref()) {
-        (_, Some("UnsupportedVersionException" | "SecurityDisabledException")) => "unsupported",
-        (Kind::Denied | Kind::NotFound | Kind::Invalid, _) => failure.kind.code(),
-        _ => "unavailable",
-    };
-    json!({"kind": kind, "message": failure.message})
+    to_json(&Warning::from(failure))
 }
 
 /// Checks the error code of one entry in a response.

@@ -1,6 +1,6 @@
 // The frame around every page: navigation, the user and the theme.
 
-/** @import { Session } from "../types/node.js" */
+/** @import { Session } from "../types/session.js" */
 import { actionButton, choice, useAction } from "./components/fields.js";
 import { icon } from "./components/icon.js";
 import { badge, clipped, inline, muted } from "./components/marks.js";

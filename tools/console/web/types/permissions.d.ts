@@ -1,17 +1,17 @@
-// `GET permissions`: what the ACLs allow the user on the cluster, or on one topic or group.
+// Generated from src/api/permissions.rs by src/api/tests.rs. Do not edit.
 
-/** Kafka's `AclOperation`. */
+/** Those of Kafka's `AclOperation` that the page asks about. */
 export type Operation = "READ" | "WRITE" | "CREATE" | "DELETE" | "ALTER" | "DESCRIBE" | "DESCRIBE_CONFIGS" | "ALTER_CONFIGS" | "CLUSTER_ACTION";
 
-/** At most one field. Without any: the cluster, where Kafka reports no operation to a user who lacks Describe. */
-export interface PermissionsQuery {
-  /** `*` returns the operations that are allowed on at least one topic. */
-  topic?: string;
-  group?: string;
-  /** Returns `CREATE` if the user is known to be allowed to create some topic, or one of this name. It may be empty. */
-  newTopic?: string;
-}
+export type Permissions = {
+  operations: Array<Operation>,
+};
 
-export interface Permissions {
-  operations: Operation[];
-}
+/** At most one field. Without any: the cluster, where Kafka reports no operation to a user who lacks Describe. */
+export type PermissionsQuery = {
+  /** `*` returns the operations that are allowed on at least one topic. */
+  topic?: string,
+  group?: string,
+  /** Returns `CREATE` if the user is known to be allowed to create some topic, or one of this name. It may be empty. */
+  newTopic?: string,
+};

@@ -1,70 +1,73 @@
-// The routes under `/console/api/` that the page uses, each with its request and its response.
-
-import type * as B from "./brokers.js";
-import type * as Edit from "./changes.js";
-import type * as C from "./cluster.js";
-import type * as L from "./latency.js";
-import type * as N from "./node.js";
-import type { LagHistory } from "./nodes.js";
+// Generated from src/api/routes.rs by src/api/tests.rs. Do not edit.
+import type { Access, CreateAcls, DeleteAcl, SetQuotas, SetUser } from "./access.js";
+import type { Balancer } from "./balancer.js";
+import type { BrokerDetails, BrokerQuery } from "./broker.js";
+import type { ApplyReset, ConfigureGroup, DeleteGroup, Deliveries, DeliveriesQuery, Group, GroupConfigs, GroupConfigsQuery, GroupQuery, Groups, GroupsQuery, PreviewReset, ResetPreview } from "./groups.js";
+import type { Clients, SlowRequests, SlowRequestsQuery } from "./latency.js";
+import type { ConfirmedName, Empty, PageQuery } from "./lists.js";
+import type { DrainBroker, Maintenance, MaintenanceList, RestoreBroker } from "./maintenance.js";
+import type { CoresQuery, History, HistoryQuery, LagHistory, Links, NodeCores, NodeOverview, NodeOverviewQuery, NodeTopics, NodeTopicsQuery, OfGroup, Rebalances } from "./node.js";
+import type { Overview } from "./overview.js";
 import type { Permissions, PermissionsQuery } from "./permissions.js";
-import type { TopicSchemas } from "./records.js";
-import type * as R from "./resend.js";
+import type { Problems } from "./problems.js";
+import type { Reassignments, ReassignmentsQuery } from "./reassignments.js";
+import type { MoveBack, MovePreview, Moved, PreviewMove, Produce, Produced, RecordQuery, Records, RecordsQuery, Resend, WholeRecord } from "./records.js";
+import type { SchemasQuery, TopicSchemas } from "./schemas.js";
+import type { Session, SignIn } from "./session.js";
+import type { ConfigureTopic, CreateTopic, Replicate, Topic, TopicCreated, TopicQuery, Topics, TopicsQuery } from "./topics.js";
+import type { Transactions } from "./transactions.js";
 
-type None = Record<string, never>;
+export type Changes = {
+  "session": [SignIn, Session],
+  "topics/create": [CreateTopic, TopicCreated],
+  "topics/configure": [ConfigureTopic, Empty],
+  "topics/replicate": [Replicate, Empty],
+  "topics/empty": [ConfirmedName, Empty],
+  "topics/delete": [ConfirmedName, Empty],
+  "records/produce": [Produce, Produced],
+  "records/resend": [Resend, Produced],
+  "records/move-back": [MoveBack, Moved],
+  "groups/reset": [ApplyReset, Empty],
+  "groups/configure": [ConfigureGroup, Empty],
+  "groups/delete": [DeleteGroup, Empty],
+  "acls/create": [CreateAcls, Empty],
+  "acls/delete": [DeleteAcl, Empty],
+  "users/set": [SetUser, Empty],
+  "users/delete": [ConfirmedName, Empty],
+  "quotas/set": [SetQuotas, Empty],
+  "brokers/drain": [DrainBroker, Maintenance],
+  "brokers/restore": [RestoreBroker, Maintenance],
+};
 
-/** GET; the request is sent as query parameters. */
-export interface Reads {
-  session: [None, N.Session];
-  permissions: [PermissionsQuery, Permissions];
-  "node/overview": [{ since?: number; seconds?: number }, N.NodeOverview];
-  "node/problems": [None, { problems: C.Problem[] }];
-  "node/history": [{ seconds?: number }, L.History];
-  "node/slow-requests": [L.SlowRequestsQuery, L.SlowRequests];
-  "node/clients": [None, L.Clients];
-  "node/cores": [{ limit?: number; shard?: number }, N.NodeCores];
-  "node/links": [None, { links: N.Link[] }];
-  "node/topics": [{ topic?: string }, N.NodeTopics];
-  "node/rebalances": [{ group: string }, N.Rebalances];
-  "node/lag": [{ group: string }, LagHistory];
-  "node/balancer": [None, N.Balancer];
-  overview: [C.PageQuery, C.Overview];
-  broker: [B.BrokerQuery, B.BrokerDetails];
-  reassignments: [B.ReassignmentsQuery, B.Reassignments];
-  maintenance: [None, C.MaintenanceList];
-  topics: [C.TopicsQuery, C.Topics];
-  topic: [C.TopicQuery, C.Topic];
-  records: [C.RecordsQuery, C.Records];
-  "records/schemas": [{ topic: string }, TopicSchemas];
-  record: [R.RecordQuery, R.WholeRecord];
-  "records/move-back/preview": [R.PreviewMove, R.MovePreview];
-  groups: [C.GroupsQuery, C.Groups];
-  group: [C.GroupQuery, C.Group];
-  "group/configs": [{ id: string }, Edit.GroupConfigs];
-  "group/deliveries": [Edit.DeliveriesQuery, Edit.Deliveries];
-  "groups/reset/preview": [C.PreviewReset, C.ResetPreview];
-  transactions: [C.TransactionsQuery, C.Transactions];
-  access: [C.AccessQuery, C.Access];
-}
-
-/** POST; the request is sent as JSON. */
-export interface Changes {
-  session: [N.SignIn, N.Session];
-  "topics/create": [C.CreateTopic, C.TopicCreated];
-  "topics/configure": [C.ConfigureTopic, None];
-  "topics/replicate": [Edit.Replicate, None];
-  "topics/empty": [Edit.ConfirmedName, None];
-  "topics/delete": [C.DeleteTopic, None];
-  "records/produce": [C.Produce, C.Produced];
-  "records/resend": [R.Resend, C.Produced];
-  "records/move-back": [R.MoveBack, R.Moved];
-  "groups/reset": [C.ApplyReset, None];
-  "groups/configure": [Edit.ConfigureGroup, None];
-  "groups/delete": [Edit.DeleteGroup, None];
-  "acls/create": [Edit.CreateAcls, None];
-  "acls/delete": [Edit.DeleteAcl, None];
-  "users/set": [Edit.SetUser, None];
-  "users/delete": [Edit.ConfirmedName, None];
-  "quotas/set": [Edit.SetQuotas, None];
-  "brokers/drain": [C.DrainBroker, C.Maintenance];
-  "brokers/restore": [C.RestoreBroker, C.Maintenance];
-}
+export type Reads = {
+  "session": [Empty, Session],
+  "permissions": [PermissionsQuery, Permissions],
+  "node/overview": [NodeOverviewQuery, NodeOverview],
+  "node/problems": [Empty, Problems],
+  "node/history": [HistoryQuery, History],
+  "node/slow-requests": [SlowRequestsQuery, SlowRequests],
+  "node/clients": [Empty, Clients],
+  "node/cores": [CoresQuery, NodeCores],
+  "node/links": [Empty, Links],
+  "node/topics": [NodeTopicsQuery, NodeTopics],
+  "node/rebalances": [OfGroup, Rebalances],
+  "node/lag": [OfGroup, LagHistory],
+  "node/balancer": [Empty, Balancer],
+  "overview": [PageQuery, Overview],
+  "broker": [BrokerQuery, BrokerDetails],
+  "reassignments": [ReassignmentsQuery, Reassignments],
+  "maintenance": [Empty, MaintenanceList],
+  "topics": [TopicsQuery, Topics],
+  "topic": [TopicQuery, Topic],
+  "records": [RecordsQuery, Records],
+  "records/schemas": [SchemasQuery, TopicSchemas],
+  "record": [RecordQuery, WholeRecord],
+  "records/move-back/preview": [PreviewMove, MovePreview],
+  "groups": [GroupsQuery, Groups],
+  "group": [GroupQuery, Group],
+  "group/configs": [GroupConfigsQuery, GroupConfigs],
+  "group/deliveries": [DeliveriesQuery, Deliveries],
+  "groups/reset/preview": [PreviewReset, ResetPreview],
+  "transactions": [PageQuery, Transactions],
+  "access": [PageQuery, Access],
+};

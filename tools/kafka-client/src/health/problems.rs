@@ -88,7 +88,8 @@ impl Severity {
 
 impl Problem {
     /// The page of the manual.
-    pub(super) fn manual(&self) -> Option<&'static str> {
+    #[must_use]
+    pub fn manual(&self) -> Option<&'static str> {
         self.rank().map(|at| MANUAL[at].1)
     }
 

@@ -1,4 +1,4 @@
-//! What `cluster status --json` prints. The console's API shares some of its parts.
+//! What `cluster status --json` prints.
 //!
 //! Invariant: scripts read these keys, so each stays, and is `null` where its value is unknown. Offsets are
 //! strings, because they can exceed the integers of JavaScript.

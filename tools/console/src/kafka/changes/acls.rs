@@ -5,15 +5,16 @@
 //! - an ACL is deleted only after its replacement has been created.
 
 use super::{check_unpadded, confirm, name, one_of, optional, required, wait_until};
+use crate::api::lists::Empty;
 use crate::call::{Call, Failure};
 use crate::kafka::context::Context;
 use kafka_client::admin::acls::{self, Entry, Pattern};
 use metadata::access::operations_of;
 use protocol::enums::{AclOperation, AclPermissionType, PatternType, ResourceType};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::collections::BTreeSet;
 
-pub fn create(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn create(call: &Call, context: &mut Context<'_>) -> Result<Empty, Failure> {
     let body = &call.body;
     let pattern = pattern(body)?;
     let entries = new_entries(body, pattern.resource)?;
@@ -30,12 +31,12 @@ pub fn create(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> 
             .map_err(|failure| failure.noting("The new ACL was created, and the old one may remain."))?;
     }
     wait_until(|| Ok(stored(context, &pattern)?.is_superset(&entries)));
-    Ok(json!({}))
+    Ok(Empty {})
 }
 
-pub fn delete(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn delete(call: &Call, context: &mut Context<'_>) -> Result<Empty, Failure> {
     let (pattern, entry) = confirmed(context, &call.body, &call.body)?;
-    remove(context, &pattern, &entry).map(|()| json!({}))
+    remove(context, &pattern, &entry).map(|()| Empty {})
 }
 
 /// Parses an ACL to delete, and checks that it exists and that the user has typed its principal.

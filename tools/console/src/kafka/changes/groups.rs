@@ -1,19 +1,19 @@
 //! Configures and deletes a group of any type.
 
 use super::{configs, confirm, name};
+use crate::api::lists::Empty;
 use crate::call::{Call, Failure};
 use crate::kafka::context::Context;
 use crate::kafka::groups::listing;
 use kafka_client::admin::configs::Resource;
-use serde_json::{Value, json};
 
-pub fn configure(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn configure(call: &Call, context: &mut Context<'_>) -> Result<Empty, Failure> {
     let id = name(&call.body, "group")?;
     let configs = configs::parse(&call.body)?;
-    configs::alter(context, Resource::Group, id, &configs).map(|()| json!({}))
+    configs::alter(context, Resource::Group, id, &configs).map(|()| Empty {})
 }
 
-pub fn delete(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn delete(call: &Call, context: &mut Context<'_>) -> Result<Empty, Failure> {
     let id = name(&call.body, "group")?;
     confirm(&call.body, "group's id", id)?;
     let group = listing::find(&context.brokers()?, &*context.topics()?, id)?;
@@ -24,5 +24,5 @@ pub fn delete(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> 
         )));
     }
     context.cluster().delete_group(id)?;
-    Ok(json!({}))
+    Ok(Empty {})
 }

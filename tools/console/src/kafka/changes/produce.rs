@@ -81,7 +81,7 @@ impl Producer {
         self.topic.partitions.iter().any(|partition| partition.index == index)
     }
 
-    /// Returns the `Produced` of `web/types/cluster.d.ts`.
+    /// Returns the `Produced` of `api/records.rs`.
     pub fn send(
         &mut self,
         context: &mut Context<'_>,

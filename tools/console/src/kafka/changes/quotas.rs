@@ -1,16 +1,17 @@
 //! Sets and removes the quotas of one entity. The controller validates the entity, the keys and the values.
 
 use super::{check_unpadded, name, optional, required, wait_until};
+use crate::api::lists::Empty;
 use crate::call::{Call, Failure};
 use crate::kafka::context::{Context, check_name};
 use protocol::client::alter_client_quotas::{EntityData, OpData, RequestEntryData};
 use protocol::client::describe_client_quotas::{ComponentData, DescribeClientQuotasRequest};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 const MATCH_NAME: i8 = 0;
 const MATCH_DEFAULT: i8 = 1;
 
-pub fn set(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn set(call: &Call, context: &mut Context<'_>) -> Result<Empty, Failure> {
     let entry = RequestEntryData { entity: entity(&call.body)?, ops: ops(&call.body)? };
     let components = entry.entity.iter().cloned().map(|part| ComponentData {
         entity_type: part.entity_type,
@@ -30,7 +31,7 @@ pub fn set(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
             |key: &str| values.iter().flatten().find(|(name, _)| name == key).map(|(_, value)| *value);
         Ok(entry.ops.iter().all(|op| value(&op.key) == (!op.remove).then_some(op.value)))
     });
-    Ok(json!({}))
+    Ok(Empty {})
 }
 
 fn entity(body: &Value) -> Result<Vec<EntityData<'_>>, Failure> {

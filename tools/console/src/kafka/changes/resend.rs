@@ -1,5 +1,5 @@
 //! Produces stored records again: one as it is, or dead letters to their original topic. The bytes never pass
-//! through the browser. `web/types/resend.d.ts` has the JSON.
+//! through the browser. `api/records.rs` has the JSON.
 //!
 //! Invariants:
 //! - a dead letter is written only to the topic that both its headers and the user name;
@@ -63,7 +63,7 @@ pub fn move_back(call: &Call, context: &mut Context<'_>) -> Result<Value, Failur
         Ok(())
     });
     let is_in_doubt = result.as_ref().is_err_and(|failure| failure.kind == Kind::InDoubt);
-    let failure = result.err().map(|failure| failure.to_json());
+    let failure = result.err().map(crate::api::session::ApiError::from);
     Ok(json!({"moved": moved, "failure": failure, "inDoubt": is_in_doubt}))
 }
 

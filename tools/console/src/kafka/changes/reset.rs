@@ -4,17 +4,19 @@
 //! if the group's offsets are still the ones that the preview showed.
 
 use super::{confirm, integer, name, optional, required};
+use crate::api::groups::{GroupType, ResetPreview, ResetRow};
+use crate::api::lists::{Empty, Int64};
 use crate::call::{Call, Failure};
 use crate::kafka::context::Context;
 use crate::kafka::groups::lag;
-use crate::kafka::groups::listing::{self, Group, GroupType};
-use crate::kafka::page::{choice, int64};
+use crate::kafka::groups::listing::{self, Group};
+use crate::kafka::page::choice;
 use kafka_client::admin::offsets::{LATEST, PartitionName, shown};
 use kafka_client::admin::reset::{self, Plan, Target};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::collections::BTreeMap;
 
-pub fn preview(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn preview(call: &Call, context: &mut Context<'_>) -> Result<ResetPreview, Failure> {
     let target = target(call)?;
     let (group, current) = load(context, call.required("group")?)?;
     let partitions: Vec<PartitionName> = match (call.param("topic"), call.param("partitions")) {
@@ -42,19 +44,17 @@ pub fn preview(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure>
         reset::list_offsets(cluster, partitions.into_iter().map(|name| (name, LATEST)).collect())?
             .into_iter()
             .collect();
-    let rows = plan.iter().map(|(name, offset)| {
-        json!({
-            "topic": name.0,
-            "partition": name.1,
-            "current": int64(current.get(name).copied()),
-            "target": int64(*offset),
-            "endOffset": int64(ends.get(name).copied()),
-        })
+    let rows = plan.iter().map(|(name, offset)| ResetRow {
+        topic: name.0.clone(),
+        partition: name.1,
+        current: current.get(name).copied().map(Int64),
+        target: Int64(*offset),
+        end_offset: ends.get(name).copied().map(Int64),
     });
-    Ok(json!({"group": group.id, "rows": rows.collect::<Value>(), "blocked": blocked(&group)}))
+    Ok(ResetPreview { blocked: blocked(&group), group: group.id, rows: rows.collect() })
 }
 
-pub fn apply(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn apply(call: &Call, context: &mut Context<'_>) -> Result<Empty, Failure> {
     let id = name(&call.body, "group")?;
     confirm(&call.body, "group's id", id)?;
     let rows = optional(&call.body, "rows", "the rows of a preview", |rows| {
@@ -86,7 +86,7 @@ pub fn apply(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         GroupType::Share => cluster.alter_share_offsets(id, &plan),
         _ => cluster.commit(id, &plan),
     };
-    let Err(exception) = result else { return Ok(json!({})) };
+    let Err(exception) = result else { return Ok(Empty {}) };
     // A coordinator accepts or rejects each partition on its own.
     let mut failure = Failure::from(exception);
     let changed = load(context, id)

@@ -5,12 +5,12 @@
 //!
 //! Invariant: text is written as it is only if the topic shows no sign of a schema, or on request.
 
+use crate::api::schemas::{self as api, PartSchemas, SchemaRow};
 use crate::call::{Call, Failure};
 use crate::kafka::context::Context;
 use crate::kafka::records;
 use decode::{Decoded, Encoding, Framing, Part, Schema, SchemaError, SchemaId, Schemas};
 use schema_registry::Lookups;
-use serde_json::{Value, json};
 use std::sync::Arc;
 
 const SAMPLE_COUNT: usize = 50;
@@ -38,20 +38,19 @@ struct Candidates {
     warning: Option<String>,
 }
 
-/// The `TopicSchemas` of `web/types/records.d.ts`.
-pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn get(call: &Call, context: &mut Context<'_>) -> Result<api::TopicSchemas, Failure> {
     let topic = context.topic(call.required("topic")?)?;
     let mut schemas = TopicSchemas::load(context, &topic.name);
     let [key, value] = [Part::Key, Part::Value].map(|part| {
         let Candidates { usable, obstacle, warning } = schemas.candidates(part);
-        let rows = usable.iter().map(|(Framing { id, .. }, schema)| {
-            let format = Encoding::Schema(schema.format()).name();
-            json!({"id": id.to_string(), "format": format, "type": schema.type_name()})
+        let rows = usable.iter().map(|(Framing { id, .. }, schema)| SchemaRow {
+            id: id.to_string(),
+            format: Encoding::Schema(schema.format()).into(),
+            kind: schema.type_name().map(str::to_owned),
         });
-        let obstacle = obstacle.map(|it| it.message);
-        json!({"schemas": rows.collect::<Value>(), "obstacle": obstacle, "warning": warning})
+        PartSchemas { schemas: rows.collect(), obstacle: obstacle.map(|it| it.message), warning }
     });
-    Ok(json!({"key": key, "value": value}))
+    Ok(api::TopicSchemas { key, value })
 }
 
 impl<'a> TopicSchemas<'a> {

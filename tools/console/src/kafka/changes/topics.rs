@@ -1,6 +1,8 @@
 //! Creates, configures, empties and deletes a topic.
 
 use super::{all_applied, configs, confirm, integer, name, wait_until};
+use crate::api::lists::Empty;
+use crate::api::topics::TopicCreated;
 use crate::call::{Call, Failure};
 use crate::kafka::context::{Context, is_internal};
 use kafka_client::admin::configs::Resource;
@@ -9,9 +11,8 @@ use kafka_client::admin::reset::list_offsets;
 use protocol::ErrorCode;
 use protocol::client::create_partitions::CreatePartitionsTopic;
 use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig};
-use serde_json::{Value, json};
 
-pub fn create(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn create(call: &Call, context: &mut Context<'_>) -> Result<TopicCreated, Failure> {
     let name = name(&call.body, "name")?;
     // Topic names that differ only in `.` and `_` collide, so such a twin would block the internal topic.
     if is_internal(&name.replace('.', "_")) {
@@ -36,10 +37,14 @@ pub fn create(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> 
         Ok(true)
     });
     let factor = partitions.first().map(|partition| partition.replicas.len());
-    Ok(json!({"name": name, "partitions": factor.map(|_| partitions.len()), "replicationFactor": factor}))
+    Ok(TopicCreated {
+        name: name.to_owned(),
+        partitions: factor.map(|_| partitions.len()),
+        replication_factor: factor,
+    })
 }
 
-pub fn configure(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn configure(call: &Call, context: &mut Context<'_>) -> Result<Empty, Failure> {
     let name = name(&call.body, "name")?;
     let configs = configs::parse(&call.body)?;
     let topic = context.topic(name)?;
@@ -75,10 +80,10 @@ pub fn configure(call: &Call, context: &mut Context<'_>) -> Result<Value, Failur
         })?;
         wait_until(|| Ok(context.topic(name)?.partitions.len() > current));
     }
-    Ok(json!({}))
+    Ok(Empty {})
 }
 
-pub fn delete(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn delete(call: &Call, context: &mut Context<'_>) -> Result<Empty, Failure> {
     let name = name(&call.body, "name")?;
     confirm(&call.body, "topic's name", name)?;
     if context.topic(name)?.is_internal {
@@ -88,11 +93,11 @@ pub fn delete(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> 
     }
     context.cluster().delete_topics(&[name.to_owned()])?;
     wait_until(|| Ok(context.topic(name).is_err()));
-    Ok(json!({}))
+    Ok(Empty {})
 }
 
 /// Deletes the records below the high watermarks.
-pub fn empty(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn empty(call: &Call, context: &mut Context<'_>) -> Result<Empty, Failure> {
     let name = name(&call.body, "name")?;
     confirm(&call.body, "topic's name", name)?;
     let topic = context.topic(name)?;
@@ -119,7 +124,7 @@ pub fn empty(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         return Err(Failure::invalid("A topic can be emptied only if its cleanup.policy includes delete."));
     }
     let errors = results.into_iter().filter_map(|(name, result)| Some((name, result.err()?)));
-    all_applied(ends.len(), errors.collect()).map(|()| json!({}))
+    all_applied(ends.len(), errors.collect()).map(|()| Empty {})
 }
 
 fn can_delete_records(key: &str) -> bool {

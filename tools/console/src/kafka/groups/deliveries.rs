@@ -5,11 +5,13 @@
 //! the coordinator would take the console for the partition's leader.
 
 use super::lag;
-use super::listing::{self, GroupType};
+use super::listing;
+use crate::api::groups::{DeliveredRange, Deliveries, GroupType};
+use crate::api::lists::Int64;
 use crate::call::{Call, Failure, Kind};
 use crate::kafka::context::Context;
 use crate::kafka::offsets;
-use crate::kafka::page::{Page, int64};
+use crate::kafka::page::Page;
 use crate::kafka::warnings::{Warnings, checked};
 use client::{Connection, Error};
 use kafka_client::admin::offsets::EARLIEST;
@@ -19,7 +21,6 @@ use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::client::read_share_group_state::{self as read, ReadShareGroupStateRequest, StateBatch};
 use protocol::enums::{CoordinatorType, ShareRecordState};
 use protocol::types::READ_ONLY_EPOCH;
-use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -29,7 +30,7 @@ const MISSING: &str = "Some delivery counts are missing";
 
 type SharePartition<'a> = (&'a Topic, i32);
 
-pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Deliveries, Failure> {
     let page = Page::of(call)?;
     let brokers = context.brokers()?;
     let topics = context.topics()?;
@@ -68,20 +69,17 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         }
     }
     rows.sort_by_key(|&((topic, index), ref batch)| (Reverse(batch.delivery_count), &topic.name, index));
-    let mut response = page.to_json(rows, |((topic, index), batch)| {
-        json!({
-            "topic": topic.name,
-            "partition": index,
-            "firstOffset": int64(batch.first_offset),
-            "lastOffset": int64(batch.last_offset),
-            "logStartOffset": int64(starts.get(&topic.name, index)),
-            "deliveryCount": batch.delivery_count,
-            "archiving": batch.delivery_state == ShareRecordState::Archiving.code(),
-        })
+    let page = page.rows(rows, |((topic, index), batch)| DeliveredRange {
+        topic: topic.name.clone(),
+        partition: index,
+        first_offset: Int64(batch.first_offset),
+        last_offset: Int64(batch.last_offset),
+        log_start_offset: starts.get(&topic.name, index).map(Int64),
+        delivery_count: batch.delivery_count,
+        archiving: batch.delivery_state == ShareRecordState::Archiving.code(),
     });
-    response["skippedPartitions"] = positions.len().saturating_sub(PARTITIONS_COUNT_MAX).into();
-    response["warnings"] = warnings.to_json();
-    Ok(response)
+    let skipped_partitions = positions.len().saturating_sub(PARTITIONS_COUNT_MAX);
+    Ok(Deliveries { page, skipped_partitions, warnings: warnings.list() })
 }
 
 fn by_coordinator<'a>(

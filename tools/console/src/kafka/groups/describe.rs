@@ -1,6 +1,7 @@
 //! The members of groups of all four types, in one form.
 
-use super::listing::{ByGroup, Group, GroupType, in_batches, only};
+use super::listing::{ByGroup, Group, in_batches, only};
+use crate::api::groups::GroupType;
 use crate::call::Failure;
 use crate::kafka::brokers::Brokers;
 use crate::kafka::context::Topics;

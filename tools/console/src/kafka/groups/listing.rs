@@ -1,5 +1,6 @@
 //! Which groups exist, and batches of requests about them to their coordinators.
 
+use crate::api::groups::GroupType;
 use crate::call::Failure;
 use crate::kafka::brokers::Brokers;
 use crate::kafka::context::Topics;
@@ -20,14 +21,6 @@ pub struct Group {
     pub protocol: String,
     pub state: String,
     pub coordinator: i32,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum GroupType {
-    Classic,
-    Consumer,
-    Share,
-    Streams,
 }
 
 impl GroupType {

@@ -7,18 +7,21 @@ pub mod lag;
 pub mod listing;
 
 use super::context::Context;
-use super::page::{Page, choice, int64};
-use super::warnings::{Warnings, warning};
+use super::page::{Page, choice};
+use super::warnings::Warnings;
+use crate::api::groups::{
+    self as api, GroupPartition, GroupRow, GroupSummary, GroupTopic, GroupType, Groups,
+};
+use crate::api::lists::{self, Int64, TopicPartitions, Warning};
 use crate::call::{Call, Failure, Kind};
 use kafka_client::admin::groups::Member;
 use kafka_client::admin::offsets::PartitionName;
 use kafka_client::calendar;
 use lag::{Position, Positions, total};
-use listing::{Group, GroupType, MISSING};
-use serde_json::{Value, json};
+use listing::{Group, MISSING};
 use std::collections::{BTreeMap, BTreeSet};
 
-pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Groups, Failure> {
     let page = Page::of(call)?;
     let sort = choice(call, "sort", &["name", "lag", "state"])?;
     let kind = choice(call, "type", &["", "classic", "consumer", "share", "streams"])?;
@@ -89,22 +92,20 @@ pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
             positions.get(&group.id).and_then(|positions| positions.as_ref().err()),
             count.and_then(|count| count.as_ref().err()),
         ];
-        let mut row = summary(group, own, !uncommitted(group).is_disjoint(&uncounted));
-        row["memberCount"] =
-            count.map_or(Some(0), |count| count.as_ref().ok().map(|(count, _)| *count)).into();
-        row["topicCount"] = own.map(|positions| by_topic(positions).count()).into();
-        row["error"] = errors.into_iter().flatten().next().map(warning).into();
-        row
+        let member_count = count.map_or(Some(0), |count| count.as_ref().ok().map(|(count, _)| *count));
+        GroupRow {
+            summary: summary(group, member_count, own, !uncommitted(group).is_disjoint(&uncounted)),
+            error: errors.into_iter().flatten().next().map(Warning::from),
+        }
     });
-    Ok(json!({
-        "rows": rows.collect::<Value>(),
-        "total": count,
-        "sampledMs": calendar::now(),
-        "warnings": warnings.to_json(),
-    }))
+    Ok(Groups {
+        page: lists::Page { rows: rows.collect(), total: count },
+        sampled_ms: calendar::now(),
+        warnings: warnings.list(),
+    })
 }
 
-pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn get(call: &Call, context: &mut Context<'_>) -> Result<api::Group, Failure> {
     let page = Page::of(call)?;
     let sort = choice(call, "sort", &["name", "lag"])?;
     let brokers = context.brokers()?;
@@ -135,7 +136,7 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
 
     let topic_rows = by_topic(&positions).map(|rows| {
         let lag = total(rows.iter().map(|(_, position)| position));
-        json!({"topic": rows[0].0.0, "partitionCount": rows.len(), "lag": int64(lag)})
+        GroupTopic { topic: rows[0].0.0.clone(), partition_count: rows.len(), lag: lag.map(Int64) }
     });
     let mut rows: Vec<_> = positions.iter().filter(|((topic, _), _)| page.matches(topic)).collect();
     if sort == "lag" {
@@ -146,62 +147,68 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     }
     let uncounted =
         lag::with_records(&brokers, &topics, lag::uncommitted(&topics, &positions, &[]), &mut warnings);
-    let mut response = summary(&group, has_offsets.then_some(&positions), !uncounted.is_empty());
-    response["epoch"] =
-        described.as_ref().and_then(|described| described.epochs).map(|(epoch, _)| epoch).into();
-    response["memberCount"] = described.as_ref().map(|_| members.len()).into();
-    response["topicCount"] = has_offsets.then(|| by_topic(&positions).count()).into();
-    response["assignor"] = described.map_or_default(|described| described.assignor).into();
-    response["sampledMs"] = calendar::now().into();
-    response["members"] = members.iter().map(|it| member(it, &positions)).collect();
-    response["topics"] = topic_rows.collect();
-    response["partitions"] = page.to_json(rows, |(name, position)| {
-        json!({
-            "topic": name.0,
-            "partition": name.1,
-            "offset": int64(position.offset),
-            "endOffset": int64(position.end),
-            "lag": int64(position.lag),
-            "deletedLag": int64(position.deleted),
-            "members": owners.get(name).map_or(&[][..], Vec::as_slice),
-        })
+    let partitions = page.rows(rows, |(name, position)| GroupPartition {
+        topic: name.0.clone(),
+        partition: name.1,
+        offset: position.offset.map(Int64),
+        end_offset: position.end.map(Int64),
+        lag: position.lag.map(Int64),
+        deleted_lag: position.deleted.map(Int64),
+        members: owners.get(name).into_iter().flatten().map(|id| (*id).to_owned()).collect(),
     });
-    response["warnings"] = warnings.to_json();
-    Ok(response)
+    let member_count = described.as_ref().map(|_| members.len());
+    Ok(api::Group {
+        summary: summary(&group, member_count, has_offsets.then_some(&positions), !uncounted.is_empty()),
+        epoch: described.as_ref().and_then(|described| described.epochs).map(|(epoch, _)| epoch),
+        assignor: described.map_or_default(|described| described.assignor),
+        sampled_ms: calendar::now(),
+        members: members.iter().map(|it| member(it, &positions)).collect(),
+        topics: topic_rows.collect(),
+        partitions,
+        warnings: warnings.list(),
+    })
 }
 
 /// `has_uncounted`: a partition has records, and the group has no offset in it.
-fn summary(group: &Group, positions: Option<&Positions>, has_uncounted: bool) -> Value {
+fn summary(
+    group: &Group,
+    member_count: Option<usize>,
+    positions: Option<&Positions>,
+    has_uncounted: bool,
+) -> GroupSummary {
     let all = || positions.into_iter().flatten().map(|(_, position)| position);
-    json!({
-        "id": group.id,
-        "type": group.kind.name(),
-        "protocolType": group.protocol,
-        "state": group.state,
-        "coordinator": group.coordinator,
-        "lag": int64(total(all())),
-        "deletedLag": int64(all().filter_map(|position| position.deleted).reduce(i64::saturating_add)),
-        "lagPartial": has_uncounted
+    GroupSummary {
+        id: group.id.clone(),
+        kind: group.kind,
+        protocol_type: group.protocol.clone(),
+        state: group.state.clone(),
+        coordinator: group.coordinator,
+        member_count,
+        topic_count: positions.map(|positions| by_topic(positions).count()),
+        lag: total(all()).map(Int64),
+        lag_partial: has_uncounted
             || positions.is_none()
             || all().any(|position| position.offset.is_some() && position.lag.is_none()),
-    })
+        deleted_lag: all().filter_map(|position| position.deleted).reduce(i64::saturating_add).map(Int64),
+    }
 }
 
-fn member(member: &Member, positions: &Positions) -> Value {
+fn member(member: &Member, positions: &Positions) -> api::Member {
     let position =
         |name| positions.binary_search_by_key(&name, |(name, _)| name).ok().map(|at| &positions[at].1);
-    let assignment = member.assignment.chunk_by(|a, b| a.0 == b.0).map(|topic| {
-        json!({"topic": topic[0].0, "partitions": topic.iter().map(|(_, index)| *index).collect::<Value>()})
+    let assignment = member.assignment.chunk_by(|a, b| a.0 == b.0).map(|topic| TopicPartitions {
+        topic: topic[0].0.clone(),
+        partitions: topic.iter().map(|(_, index)| *index).collect(),
     });
-    json!({
-        "id": member.id,
-        "instanceId": member.instance_id,
-        "clientId": member.client_id,
-        "host": member.host,
-        "epoch": member.epoch,
-        "assignment": assignment.collect::<Value>(),
-        "lag": int64(total(member.assignment.iter().filter_map(position))),
-    })
+    api::Member {
+        id: member.id.clone(),
+        instance_id: member.instance_id.clone(),
+        client_id: member.client_id.clone(),
+        host: member.host.clone(),
+        epoch: member.epoch,
+        assignment: assignment.collect(),
+        lag: total(member.assignment.iter().filter_map(position)).map(Int64),
+    }
 }
 
 fn by_topic(positions: &Positions) -> impl Iterator<Item = &[(PartitionName, Position)]> {

@@ -207,7 +207,7 @@ impl Payload {
     }
 }
 
-/// The `Decoded` of `web/types/records.d.ts`.
+/// The `Decoded` of `api/records.rs`.
 pub fn decoded_json(decoded: &Decoded, is_truncated: bool) -> Value {
     json!({
         "schemaId": decoded.framing.and_then(|it| it.id.number()),

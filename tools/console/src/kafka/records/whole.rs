@@ -51,7 +51,7 @@ struct Fetched {
     batch: Vec<u8>,
 }
 
-/// The `WholeRecord` of `web/types/resend.d.ts`.
+/// The `WholeRecord` of `api/records.rs`.
 pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let at = Position::parse(call.required("topic")?, call.required("record")?)?;
     let record = Reader::default().read(context, &at)?;

@@ -1,6 +1,6 @@
 // A searchable table of configs with the source of each value, and the dialog that edits one.
 
-/** @import { Config } from "../../types/cluster.js" */
+/** @import { Config } from "../../types/topics.js" */
 /** @import { Column } from "./table.js" */
 import { bytes, duration } from "../lib/format.js";
 import { param } from "../lib/location.js";

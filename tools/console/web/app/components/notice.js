@@ -1,6 +1,6 @@
 // Messages in place of data: loading, empty, denied and broken.
 
-/** @import { Warning } from "../../types/cluster.js" */
+/** @import { Warning } from "../../types/lists.js" */
 /** @import { Child } from "../../types/view.js" */
 /** @import { Resource } from "../lib/poll.js" */
 import { session } from "../lib/api.js";

@@ -1,7 +1,7 @@
 // Requests to the node that serves the page, and the session that they belong to.
 
-/** @import { ErrorResponse, Session } from "../../types/node.js" */
 /** @import { Changes, Reads } from "../../types/routes.js" */
+/** @import { ErrorResponse, Session } from "../../types/session.js" */
 
 const TIMEOUT_MS = 30_000;
 

@@ -1,6 +1,6 @@
 // Records as CSV (RFC 4180) that a spreadsheet reads as text. Replacing each `\uXXXX` of a cell by its character restores the data.
 
-/** @import { Payload, RecordEntry } from "../../types/cluster.js" */
+/** @import { Payload, RecordEntry } from "../../types/records.js" */
 import { HIDDEN, unicodeEscape } from "./text.js";
 
 /** The sign of a formula: at the start of a cell, or after `;`, which separates cells in some locales. */

@@ -1,7 +1,6 @@
 // Finds dead letters, previews their move and sends it, in requests of bounded size. It remembers what this tab has sent.
 
-/** @import { RecordEntry, RecordsQuery } from "../../types/cluster.js" */
-/** @import { MovePreview } from "../../types/resend.js" */
+/** @import { MovePreview, RecordEntry, RecordsQuery } from "../../types/records.js" */
 import { Failure, get, identity, post } from "./api.js";
 import { plural } from "./format.js";
 

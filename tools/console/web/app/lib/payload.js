@@ -1,6 +1,6 @@
 // A record's key, value or header as bytes, hex or JSON.
 
-/** @import { Payload } from "../../types/cluster.js" */
+/** @import { Payload } from "../../types/records.js" */
 
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[{[]\s*[}\]]|[{}[\],:]|[^\s{}[\],:]+/g;
 const INDENT_DEPTH_MAX = 32;

@@ -1,6 +1,6 @@
 // A record as one line of JSON. Decoded JSON is inserted as text, because parsing it would round 64-bit numbers.
 
-/** @import { Payload, RecordEntry } from "../../types/cluster.js" */
+/** @import { Payload, RecordEntry } from "../../types/records.js" */
 import { escaped } from "./text.js";
 
 /**

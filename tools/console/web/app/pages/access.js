@@ -1,6 +1,6 @@
 // ACLs, SCRAM users and quotas.
 
-/** @import { Access as AccessData } from "../../types/cluster.js" */
+/** @import { Access as AccessData } from "../../types/access.js" */
 /** @import { Child } from "../../types/view.js" */
 import { Search, actionButton } from "../components/fields.js";
 import { page, switcher, toolbar } from "../components/layout.js";

@@ -1,4 +1,4 @@
-/** @import { GroupRow, GroupType } from "../../types/cluster.js" */
+/** @import { GroupRow, GroupType } from "../../types/groups.js" */
 import { Search } from "../components/fields.js";
 import { page, switcher, toolbar } from "../components/layout.js";
 import { badge, inline, muted, sparkline } from "../components/marks.js";

@@ -1,4 +1,4 @@
-/** @import { Session } from "../../types/node.js" */
+/** @import { Session } from "../../types/session.js" */
 import { choice, field, useAction, useFields } from "../components/fields.js";
 import { failure, notice } from "../components/notice.js";
 import { Failure, post } from "../lib/api.js";

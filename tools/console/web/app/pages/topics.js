@@ -1,4 +1,4 @@
-/** @import { TopicRow, Topics as TopicList } from "../../types/cluster.js" */
+/** @import { TopicRow, Topics as TopicList } from "../../types/topics.js" */
 import { Search, changeButton, checkbox } from "../components/fields.js";
 import { page, toolbar } from "../components/layout.js";
 import { badge, inline, muted, topicLink } from "../components/marks.js";

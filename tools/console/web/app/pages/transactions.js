@@ -1,4 +1,4 @@
-/** @import { Transactions as TransactionData } from "../../types/cluster.js" */
+/** @import { Transactions as TransactionData } from "../../types/transactions.js" */
 import { Search } from "../components/fields.js";
 import { card, page } from "../components/layout.js";
 import { badge, clipped, muted, partitionsByTopic, topicLink } from "../components/marks.js";

@@ -1,6 +1,6 @@
 // The dialogs that add, edit and delete an ACL.
 
-/** @import { Acl } from "../../../types/cluster.js" */
+/** @import { Acl } from "../../../types/access.js" */
 import { Dialog } from "../../components/dialog.js";
 import { checkbox, choice, field, textInput, useFields } from "../../components/fields.js";
 import { facts } from "../../components/layout.js";

@@ -1,6 +1,6 @@
 // The dialogs that set and delete the quotas of one entity.
 
-/** @import { Quota } from "../../../types/cluster.js" */
+/** @import { Quota } from "../../../types/access.js" */
 import { Dialog } from "../../components/dialog.js";
 import { checkbox, choice, field, textInput, useFields } from "../../components/fields.js";
 import { badge, clipped, inline, muted } from "../../components/marks.js";

@@ -1,6 +1,6 @@
 // The dialogs that add a SCRAM user, change its password and delete it.
 
-/** @import { Access } from "../../../types/cluster.js" */
+/** @import { Access } from "../../../types/access.js" */
 /** @typedef {Access["users"]["rows"][number]} User */
 import { Dialog } from "../../components/dialog.js";
 import { choice, field, numberInput, optionalNumber, textInput, useFields } from "../../components/fields.js";

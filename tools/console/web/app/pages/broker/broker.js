@@ -1,6 +1,6 @@
 // One broker: its problems, figures and disks, and tabs for replicas, load, links, reassignments and configs.
 
-/** @import { BrokerDetails } from "../../../types/brokers.js" */
+/** @import { BrokerDetails } from "../../../types/broker.js" */
 /** @import { Link } from "../../../types/node.js" */
 import { configTable } from "../../components/configs.js";
 import { Search } from "../../components/fields.js";

@@ -1,6 +1,6 @@
 // The running reassignments with their progress, whichever tool started them.
 
-/** @import { Reassignment, Reassignments as Running } from "../../../types/brokers.js" */
+/** @import { Reassignment, Reassignments as Running } from "../../../types/reassignments.js" */
 import { card } from "../../components/layout.js";
 import { badge, bar, inline, topicLink } from "../../components/marks.js";
 import { loaded, noneKnown, warnings } from "../../components/notice.js";

@@ -1,6 +1,7 @@
 // The configs that apply to a group's type.
 
-/** @import { Config, GroupType } from "../../../types/cluster.js" */
+/** @import { GroupType } from "../../../types/groups.js" */
+/** @import { Config } from "../../../types/topics.js" */
 import { EditConfig, configTable } from "../../components/configs.js";
 import { actionButton } from "../../components/fields.js";
 import { loaded } from "../../components/notice.js";

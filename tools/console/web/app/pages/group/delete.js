@@ -1,6 +1,6 @@
 // The dialog that deletes a group.
 
-/** @import { Group } from "../../../types/cluster.js" */
+/** @import { Group } from "../../../types/groups.js" */
 import { Dialog } from "../../components/dialog.js";
 import { notice } from "../../components/notice.js";
 import { post } from "../../lib/api.js";

@@ -1,7 +1,7 @@
 // A share group's retries: its delivery limit, its dead-letter topic, and the delivery counts of unfinished records.
 
-/** @import { DeliveredRange, Deliveries as DeliveriesData } from "../../../types/changes.js" */
-/** @import { Config, Topic } from "../../../types/cluster.js" */
+/** @import { DeliveredRange, Deliveries as DeliveriesData } from "../../../types/groups.js" */
+/** @import { Config, Topic } from "../../../types/topics.js" */
 /** @import { Resource } from "../../lib/poll.js" */
 import { card, stats } from "../../components/layout.js";
 import { badge, muted, topicLink } from "../../components/marks.js";

@@ -1,6 +1,6 @@
 // One group: its lag over time, and tabs for partitions, members, rebalances, deliveries and configs.
 
-/** @import { Group as GroupData, GroupPartition } from "../../../types/cluster.js" */
+/** @import { Group as GroupData, GroupPartition } from "../../../types/groups.js" */
 import { Search, changeButton } from "../../components/fields.js";
 import { page, stats, switcher, toolbar } from "../../components/layout.js";
 import { clipped, inline, muted, partitionsByTopic, sparkline, topicLink } from "../../components/marks.js";

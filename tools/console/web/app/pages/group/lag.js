@@ -1,6 +1,6 @@
 // A group's lag over time: what its coordinators have recorded, and what this tab has seen. An outage leaves a gap, not a drop.
 
-/** @import { Group } from "../../../types/cluster.js" */
+/** @import { Group } from "../../../types/groups.js" */
 import { missingNodes } from "../../components/nodes.js";
 import { failure } from "../../components/notice.js";
 import { Plot } from "../../components/plot.js";

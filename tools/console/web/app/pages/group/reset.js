@@ -1,6 +1,6 @@
 // Resets a group's offsets in two steps: a preview, and then exactly the previewed change.
 
-/** @import { PreviewReset, ResetPreview, ResetRow } from "../../../types/cluster.js" */
+/** @import { PreviewReset, ResetPreview, ResetRow } from "../../../types/groups.js" */
 import { Dialog } from "../../components/dialog.js";
 import { choice, field, textInput, timeInput, useFields } from "../../components/fields.js";
 import { clipped } from "../../components/marks.js";

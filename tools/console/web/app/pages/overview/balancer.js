@@ -1,6 +1,6 @@
 // The automatic balancer's state and moves, and the other reassignments.
 
-/** @import { Balancer as Report, BalancerMove } from "../../../types/node.js" */
+/** @import { Balancer as Report, BalancerMove } from "../../../types/balancer.js" */
 /** @import { Nodes } from "../../../types/nodes.js" */
 /** @import { Column } from "../../components/table.js" */
 import { card } from "../../components/layout.js";

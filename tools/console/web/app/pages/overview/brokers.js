@@ -1,6 +1,7 @@
 // Brokers and their disks, with drain and restore.
 
-/** @import { Broker, LogDir, Maintenance, NodeSoftware } from "../../../types/cluster.js" */
+/** @import { Maintenance } from "../../../types/maintenance.js" */
+/** @import { Broker, LogDir, NodeSoftware } from "../../../types/overview.js" */
 import { Dialog } from "../../components/dialog.js";
 import { actionButton, changeButton } from "../../components/fields.js";
 import { card } from "../../components/layout.js";

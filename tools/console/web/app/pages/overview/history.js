@@ -1,6 +1,6 @@
 // Plots of each minute of the last hour or day, which the nodes record whether or not a console is open.
 
-/** @import { Minute } from "../../../types/latency.js" */
+/** @import { Minute } from "../../../types/node.js" */
 import { missingNodes } from "../../components/nodes.js";
 import { empty, loaded, loading } from "../../components/notice.js";
 import { Plot } from "../../components/plot.js";

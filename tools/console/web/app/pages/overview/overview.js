@@ -1,6 +1,7 @@
 // The cluster at a glance, with its problems on top.
 
-/** @import { Overview as Cluster, Problem, Quorum } from "../../../types/cluster.js" */
+/** @import { Overview as Cluster, Quorum } from "../../../types/overview.js" */
+/** @import { Problem } from "../../../types/problems.js" */
 import { card, page, stats } from "../../components/layout.js";
 import { badge, muted, replicaList, topicLink } from "../../components/marks.js";
 import { exceptDenied, loaded, notice, scopeNote, warnings } from "../../components/notice.js";
@@ -39,7 +40,7 @@ export function problemNotice(problem) {
 /** @param {Problem} problem */
 function problemText({ title, cause, manual, requests }) {
   const link = requests && [a({ href: href(["slow-requests"], requests) }, "Show the requests"), " · "];
-  return [strong(title), div(cause, " ", link, manualLink(manual, "What to do"))];
+  return [strong(title), div(cause, " ", link, manual && manualLink(manual, "What to do"))];
 }
 
 function ClusterOverview() {

@@ -1,6 +1,6 @@
 // A topic's configs, with the source of each value.
 
-/** @import { Config } from "../../../types/cluster.js" */
+/** @import { Config } from "../../../types/topics.js" */
 import { EditConfig, configTable } from "../../components/configs.js";
 import { changeButton } from "../../components/fields.js";
 import { post, session } from "../../lib/api.js";

@@ -1,6 +1,6 @@
 // The dialog that moves dead letters back to their topic.
 
-/** @import { RecordsQuery } from "../../../types/cluster.js" */
+/** @import { RecordsQuery } from "../../../types/records.js" */
 /** @import { Letter, Planned } from "../../lib/dead-letters.js" */
 import { Dialog } from "../../components/dialog.js";
 import { actionButton, checkbox, choice, field, useFields } from "../../components/fields.js";

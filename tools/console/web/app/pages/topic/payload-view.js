@@ -1,7 +1,7 @@
 // Shows a key, a value or a header: decoded, as text or as hex.
 
-/** @import { Payload } from "../../../types/cluster.js" */
-/** @import { DecodedFormat } from "../../../types/records.js" */
+/** @import { Payload } from "../../../types/records.js" */
+/** @import { DecodedFormat } from "../../../types/schemas.js" */
 /** @import { Child } from "../../../types/view.js" */
 import { actionButton } from "../../components/fields.js";
 import { toolbar } from "../../components/layout.js";

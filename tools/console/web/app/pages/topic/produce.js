@@ -1,7 +1,7 @@
 // The dialog that produces a record: as text, as bytes, or as JSON that the node encodes with the topic's schema.
 
-/** @import { PayloadInput, Produced } from "../../../types/cluster.js" */
-/** @import { PartSchemas } from "../../../types/records.js" */
+/** @import { PayloadInput, Produced } from "../../../types/records.js" */
+/** @import { PartSchemas } from "../../../types/schemas.js" */
 import { Dialog } from "../../components/dialog.js";
 import { choice, field, numberInput, optionalNumber, parsePairs, textArea, textInput, useFields } from "../../components/fields.js";
 import { notice } from "../../components/notice.js";

@@ -1,6 +1,6 @@
 // The buttons that copy, download, export and produce again: for a key or value, for a record, and for a list.
 
-/** @import { RecordEntry, RecordsQuery } from "../../../types/cluster.js" */
+/** @import { RecordEntry, RecordsQuery } from "../../../types/records.js" */
 /** @import { Format } from "./payload-view.js" */
 import { Dialog } from "../../components/dialog.js";
 import { actionButton, changeButton, field, numberInput, optionalNumber, textInput, useAction, useFields } from "../../components/fields.js";

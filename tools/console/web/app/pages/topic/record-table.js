@@ -1,6 +1,6 @@
 // Records as rows that open to show the whole record.
 
-/** @import { BatchError, RecordEntry } from "../../../types/cluster.js" */
+/** @import { BatchError, RecordEntry } from "../../../types/records.js" */
 /** @import { Format } from "./payload-view.js" */
 import { actionButton, useAction } from "../../components/fields.js";
 import { icon } from "../../components/icon.js";

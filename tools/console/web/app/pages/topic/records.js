@@ -1,6 +1,6 @@
 // A topic's records: the query, which is in the address, and its results.
 
-/** @import { RecordsQuery } from "../../../types/cluster.js" */
+/** @import { RecordsQuery } from "../../../types/records.js" */
 /** @import { Scan } from "./scan.js" */
 import { actionButton, checkbox, choice, field, numberInput, textInput, timeInput, useFields } from "../../components/fields.js";
 import { card, switcher } from "../../components/layout.js";

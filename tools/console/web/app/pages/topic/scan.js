@@ -1,6 +1,6 @@
 // Reads the records of one query: until a page of them is found or the user stops it, or continuously if it is live.
 
-/** @import { Records, RecordsQuery } from "../../../types/cluster.js" */
+/** @import { Records, RecordsQuery } from "../../../types/records.js" */
 import { Failure, get } from "../../lib/api.js";
 import { poll } from "../../lib/poll.js";
 import { useLayoutEffect, useRef, useState } from "../../lib/view.js";

@@ -1,6 +1,6 @@
 // The dialogs that empty a topic and change its replication factor.
 
-/** @import { Topic } from "../../../types/cluster.js" */
+/** @import { Topic } from "../../../types/topics.js" */
 import { Dialog } from "../../components/dialog.js";
 import { field, numberInput, useFields } from "../../components/fields.js";
 import { notice } from "../../components/notice.js";

@@ -1,7 +1,7 @@
 // One topic: its figures, and tabs for records, partitions, groups and configs.
 
-/** @import { Topic as TopicData } from "../../../types/cluster.js" */
 /** @import { TopicLoad } from "../../../types/node.js" */
+/** @import { Topic as TopicData } from "../../../types/topics.js" */
 import { changeButton } from "../../components/fields.js";
 import { page, stats, switcher } from "../../components/layout.js";
 import { badge, muted, replicaList } from "../../components/marks.js";
