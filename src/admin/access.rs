@@ -92,7 +92,7 @@ impl Users {
 }
 
 /// Ends the console's request for credentials, so that a command can check the node before it sends them.
-pub fn node_suffix(cluster_id: &str, node_id: i64) -> String {
+pub fn node_suffix(cluster_id: &str, node_id: i32) -> String {
     format!(" by node {node_id} of cluster {cluster_id}")
 }
 

@@ -15,7 +15,7 @@ use console::Peer;
 use hyper::body::Incoming;
 use hyper::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
 use hyper::{Method, Request, StatusCode};
-use serde_json::{Value, json};
+use serde::Serialize;
 use shards::{ListenerTls, Observer};
 use std::io;
 use std::net::SocketAddr;
@@ -48,6 +48,22 @@ struct Node {
     observer: Observer,
     lifecycle: Lifecycle,
     is_broker: bool,
+}
+
+/// The operator rejects unknown fields, and numbers beyond 32 bits.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct BrokerState {
+    broker_state: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    recovery_state: Option<RecoveryState>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct RecoveryState {
+    remaining_logs_to_recover: i32,
+    remaining_segments_to_recover: i32,
 }
 
 impl Agent {
@@ -111,7 +127,7 @@ impl Agent {
             return response;
         }
         match (request.method(), request.uri().path().trim_end_matches('/')) {
-            (&Method::GET, BROKER_STATE) => json(&self.broker_state(), None),
+            (&Method::GET, BROKER_STATE) => json(&console::api::to_json(&self.broker_state()), None),
             _ => text(StatusCode::NOT_FOUND, "there is only GET /v1/broker-state"),
         }
     }
@@ -128,18 +144,20 @@ impl Agent {
         checked.await.map_err(|error| error.to_string())?
     }
 
-    /// The operator rejects unknown fields, and numbers beyond 32 bits.
-    fn broker_state(&self) -> Value {
+    fn broker_state(&self) -> BrokerState {
         let node = self.node.get();
         let counts = match node.map(|node| (node.lifecycle.state(), node.observer.remaining_recovery())) {
             // Nothing has been counted yet.
             None => [0, 0],
             Some((State::Starting, (logs @ 1.., segments))) => [logs, segments],
-            Some((state, _)) => return json!({ "brokerState": state.broker_state(false) }),
+            Some((state, _)) => {
+                return BrokerState { broker_state: state.broker_state(false), recovery_state: None };
+            }
         };
         let [logs, segments] = counts.map(|count| i32::try_from(count).unwrap_or(i32::MAX));
-        let progress = json!({ "remainingLogsToRecover": logs, "remainingSegmentsToRecover": segments });
-        json!({ "brokerState": State::Starting.broker_state(true), "recoveryState": progress })
+        let progress =
+            RecoveryState { remaining_logs_to_recover: logs, remaining_segments_to_recover: segments };
+        BrokerState { broker_state: State::Starting.broker_state(true), recovery_state: Some(progress) }
     }
 
     async fn serve_probe(&self, request: Request<Incoming>) -> HttpResponse {

@@ -274,11 +274,9 @@ impl Server {
                 Some(rejection) => rejection,
                 None => self.response(endpoint, request).await,
             },
-            (Err(denial), Some(_)) => endpoint.deny(
-                &denial,
-                peer.address,
-                &node_suffix(&self.facts.cluster, self.facts.node_id.into()),
-            ),
+            (Err(denial), Some(_)) => {
+                endpoint.deny(&denial, peer.address, &node_suffix(&self.facts.cluster, self.facts.node_id))
+            }
             (Err(denial), None) => endpoint.deny(&denial, peer.address, ""),
         }
     }

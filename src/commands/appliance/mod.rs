@@ -93,9 +93,11 @@ fn perform(options: &Options) -> Result<u8, String> {
 fn status(client: &Client, options: &Options) -> u8 {
     let codes = options.nodes.iter().map(|node| match client.status(node) {
         Ok(status) => {
-            let mut json = status.to_json();
-            json["node"] = node.as_str().into();
-            let text = if options.is_json { format!("{json}\n") } else { visible(&describe(node, &status)) };
+            let text = if options.is_json {
+                status.to_json(Some(node)) + "\n"
+            } else {
+                visible(&describe(node, &status))
+            };
             output::print(&text, if status.is_healthy() { 0 } else { 2 })
         }
         Err(cause) => {
@@ -208,4 +210,26 @@ fn print(text: &str) -> u8 {
 
 fn print_error(text: &str) {
     output::print_error(&format!("corelog: {}", visible(text).trim_end()));
+}
+
+#[cfg(test)]
+mod tests {
+    use fleet::message::Status;
+
+    /// Scripts read these keys, and a node may run another release than the command.
+    #[test]
+    fn status_keeps_its_json_and_is_read_without_the_later_keys() {
+        let earlier = r#"{"boot_id":"b","broker_ready":true,"broker_state":"ready","cluster_id":"","config_id":"c",
+            "details":["slot A"],"error":"","on_trial":false,"rollbacks":[],"update_id":"u","version":"0.9.0"}"#;
+        let json = Status::parse(earlier).unwrap().to_json(Some("kafka-1"));
+        let expected = concat!(
+            r#"{"boot_id":"b","broker_ready":true,"broker_state":"ready","cluster_id":"","config_id":"c","#,
+            r#""config_restarts":0,"details":["slot A"],"error":"","healthy":true,"node":"kafka-1","#,
+            r#""on_trial":false,"previous_id":"","problems":[],"quorum_leader":null,"rollbacks":[],"#,
+            r#""rolled_back":false,"update_id":"u","version":"0.9.0"}"#,
+        );
+        assert_eq!(json, expected);
+        assert_eq!(Status::parse(&json), Status::parse(earlier));
+        assert_eq!(Status::parse("{}"), None);
+    }
 }

@@ -2,13 +2,15 @@
 //! access apply, and the nodes decide what the user may see.
 
 mod nodes;
+mod report;
 mod session;
 mod table;
 
 use crate::args::{Exit, Reader};
 use crate::output;
+use console::api::{latency, to_json};
 use nodes::Figures;
-use serde_json::{Value, json};
+use report::{Clients, Coverage, SlowRequests};
 
 macro_rules! connection_help {
     () => {
@@ -99,6 +101,12 @@ impl Subject {
     }
 }
 
+impl Options {
+    fn limit_or(&self, default: usize) -> usize {
+        self.limit.unwrap_or(if self.is_json { LIMIT_MAX } else { default })
+    }
+}
+
 pub fn parse(subject: Subject, words: &[String]) -> Result<Options, Exit> {
     let help = if subject == Subject::Clients { CLIENTS_HELP } else { SLOW_REQUESTS_HELP };
     let mut args = Reader::new(help, words);
@@ -158,90 +166,39 @@ pub fn run(options: &Options) -> u8 {
         Sort::Quota => "&sort=quota",
         Sort::Software => "&sort=software",
     };
-    let figures = match nodes::read(options, &route) {
-        Ok(figures) => figures,
+    let read = match options.subject {
+        Subject::SlowRequests => nodes::read(options, &route).map(|it| slow_requests(it, options)),
+        Subject::Clients => nodes::read(options, &route).map(|it| clients(it, options)),
+    };
+    let (text, coverage) = match read {
+        Ok(read) => read,
         Err(why) => {
             complain(&why);
             return 1;
         }
     };
-    let report = merge(options, &figures);
-    let code = match options.subject {
-        _ if figures.seen.is_empty() => 1,
-        _ if options.is_json => output::print(&format!("{report:#}\n"), 0),
-        Subject::SlowRequests => output::print(&table::slow_requests(&report, options), 0),
-        Subject::Clients => output::print(&table::clients(&report), 0),
-    };
-    figures.unseen.iter().for_each(|(id, why)| complain(&format!("node {id} was not seen: {why}")));
+    let code = if coverage.nodes.is_empty() { 1 } else { output::print(&text, 0) };
+    for unseen in coverage.unseen {
+        complain(&format!("node {} was not seen: {}", unseen.node_id, unseen.reason));
+    }
     code
 }
 
-/// The nodes' responses as one object, in which each row has its `nodeId`.
-fn merge(options: &Options, figures: &Figures) -> Value {
-    let rows = |list: &str| {
-        let mut rows = Vec::new();
-        for (id, node) in &figures.seen {
-            for row in node[list].as_array().into_iter().flatten().filter(|row| row.is_object()) {
-                let mut row = row.clone();
-                row["nodeId"] = (*id).into();
-                rows.push(row);
-            }
-        }
-        rows
+/// The text to print, and the nodes that it covers.
+fn slow_requests(figures: Figures<latency::SlowRequests>, options: &Options) -> (String, Coverage) {
+    let report = SlowRequests::new(figures, options);
+    let text = if options.is_json {
+        format!("{:#}\n", to_json(&report))
+    } else {
+        table::slow_requests(&report, options)
     };
-    let descending = |mut rows: Vec<Value>, of: &dyn Fn(&Value) -> f64| {
-        rows.sort_by(|one, other| of(other).total_cmp(&of(one)));
-        rows
-    };
-    let sum = |field: &str| figures.seen.values().filter_map(|node| node[field].as_u64()).sum::<u64>();
-    let unseen = figures.unseen.iter().map(|(id, why)| json!({"nodeId": id, "reason": why}));
-    let mut report = json!({
-        "nodes": figures.seen.keys().collect::<Vec<_>>(),
-        "unseen": unseen.collect::<Value>(),
-        "count": sum("count"),
-    });
-    let limit = |default| options.limit.unwrap_or(if options.is_json { LIMIT_MAX } else { default });
-    let (list, mut listed, limit) = match options.subject {
-        Subject::SlowRequests => {
-            let waiting = descending(rows("waiting"), &|row| number(row, "delayMs"));
-            report["waiting"] = waiting.into_iter().take(limit(20)).collect();
-            report["waitingCount"] = sum("waitingCount").into();
-            report["silent"] = rows("silent").into();
-            report["stuck"] = rows("stuck").into();
-            report["causes"] = descending(rows("causes"), &|row| number(row, "count")).into();
-            ("requests", descending(rows("requests"), &|row| number(row, "delayMs")), limit(20))
-        }
-        Subject::Clients => {
-            let bytes = |row: &Value| number(row, "bytesInRate") + number(row, "bytesOutRate");
-            let mut loudest = descending(rows("clients"), &bytes);
-            match options.sort {
-                Sort::Bytes => {}
-                Sort::Requests => loudest = descending(loudest, &|row| number(row, "requestRate")),
-                Sort::Quota => {
-                    loudest = descending(loudest, &|row| fullest_quota(row).map_or(-1.0, |it| it.1))
-                }
-                Sort::Software => {
-                    loudest
-                        .sort_by_cached_key(|row| [&row["software"], &row["version"]].map(Value::to_string));
-                }
-            }
-            ("clients", loudest, limit(50))
-        }
-    };
-    listed.truncate(limit);
-    report[list] = listed.into();
-    report
+    (text, report.coverage)
 }
 
-/// The key of the quota of which a client uses most, and that fraction.
-fn fullest_quota(client: &Value) -> Option<(&str, f64)> {
-    let quotas = client["quotas"].as_array()?.iter().filter(|it| number(it, "limit") > 0.0);
-    let used = quotas.filter_map(|it| Some((it["key"].as_str()?, number(it, "rate") / number(it, "limit"))));
-    used.max_by(|one, other| one.1.total_cmp(&other.1))
-}
-
-fn number(row: &Value, field: &str) -> f64 {
-    row[field].as_f64().unwrap_or_default()
+fn clients(figures: Figures<latency::Clients>, options: &Options) -> (String, Coverage) {
+    let report = Clients::new(figures, options);
+    let text = if options.is_json { format!("{:#}\n", to_json(&report)) } else { table::clients(&report) };
+    (text, report.coverage)
 }
 
 fn seconds_of(period: &str) -> Option<u32> {
@@ -254,6 +211,16 @@ fn seconds_of(period: &str) -> Option<u32> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use expect_test::expect_file;
+    use serde::de::DeserializeOwned;
+    use serde_json::{Value, json};
+    use std::collections::BTreeMap;
+
+    /// `nodes` has each node's response under its id.
+    fn figures<T: DeserializeOwned>(nodes: Value) -> Figures<T> {
+        let seen: BTreeMap<i32, T> = serde_json::from_value(nodes).unwrap();
+        Figures { seen, unseen: [(3, "timed out".into())].into(), silent: Default::default() }
+    }
 
     fn read(subject: Subject, line: &str) -> Result<Options, Exit> {
         parse(subject, &crate::args::tests::words(line))
@@ -276,10 +243,23 @@ mod tests {
         assert!(shards::report::Cause::NAMES.iter().all(|name| SLOW_REQUESTS_HELP.contains(name)));
     }
 
+    /// Scripts read these keys, and their nulls are promised too. The responses are those of 0.9.0.
+    #[test]
+    fn responses_of_an_earlier_release_give_the_same_json_and_tables() {
+        for (line, extension) in [("--json", "json"), ("--limit 20", "txt")] {
+            let nodes = include_str!("snapshots/slow-requests.nodes.json").parse().unwrap();
+            let (text, _) = slow_requests(figures(nodes), &read(Subject::SlowRequests, line).unwrap());
+            expect_file![format!("snapshots/slow-requests.{extension}")].assert_eq(&text);
+            let nodes = include_str!("snapshots/clients.nodes.json").parse().unwrap();
+            let (text, _) = clients(figures(nodes), &read(Subject::Clients, line).unwrap());
+            expect_file![format!("snapshots/clients.{extension}")].assert_eq(&text);
+        }
+    }
+
     #[test]
     fn an_empty_list_names_its_filters() {
         let options = read(Subject::SlowRequests, "--cause disk --last 1h").unwrap();
-        let text = table::slow_requests(&json!({"count": 0, "nodes": [1]}), &options);
+        let (text, _) = slow_requests(figures(json!({"1": {"count": 0}})), &options);
         assert_eq!(text, "No slow requests with the cause disk on node 1 in this period.\n");
     }
 
@@ -296,9 +276,8 @@ mod tests {
             "stuck": [{"name": "log dir /data"}],
         });
         let options = read(Subject::SlowRequests, "--limit 5").unwrap();
-        let report = merge(&options, &Figures { seen: [(1, node)].into(), ..Figures::default() });
         assert_eq!(
-            table::slow_requests(&report, &options),
+            slow_requests(figures(json!({"1": node})), &options).0,
             "\
 Node 1: the watchdog reports that log dir /data is stuck. See docs/sick-nodes.md.
 Node 1: shard 0 has been blocked for 6000 ms (disk: write in /data). Its requests are waiting, and cannot be listed.
@@ -317,11 +296,11 @@ NODE  API      WAITING-MS  CAUSE     CULPRIT   PARTITION  CLIENT-ID  PRINCIPAL  
         let quota = json!([{"key": "producer_byte_rate", "limit": 10, "rate": 9}]);
         let quiet =
             json!({"clients": [{"clientId": "\u{1b}[2J\u{202e}\n", "bytesInRate": 1, "quotas": quota}]});
-        let loud = json!({"clients": [7, {"clientId": "loud", "bytesOutRate": 2}]});
-        let figures = Figures { seen: [(1, quiet), (2, loud)].into(), ..Figures::default() };
-        let first = |line| merge(&read(Subject::Clients, line).unwrap(), &figures);
-        assert_eq!(first("--limit 1")["clients"][0]["nodeId"], 2);
-        let text = table::clients(&first("--limit 1 --sort quota"));
+        let loud = json!({"clients": [{"clientId": "loud", "bytesOutRate": 2}]});
+        let nodes = json!({"1": quiet, "2": loud});
+        let first = |line| clients(figures(nodes.clone()), &read(Subject::Clients, line).unwrap()).0;
+        assert!(first("--limit 1").contains("\n2     loud"));
+        let text = first("--limit 1 --sort quota");
         assert!(
             text.contains(r"\u{1b}[2J\u{202e}\n") && text.contains("90% of producer_byte_rate"),
             "{text}"

@@ -6,12 +6,14 @@ use super::session::{Credentials, Session};
 use crate::admin::CONSOLE_PEER_TIMEOUT;
 use crate::admin::listener::{ADMIN, Listener};
 use client::Connection;
+use console::api::nodes::{NodeResult, Nodes};
 use kafka_client::admin::configs::Resource;
 use kafka_client::cluster::{self, Cluster, Node};
 use kafka_client::failure::Exception;
 use kafka_client::health::software::{Software, identify};
 use metadata::config::Props;
 use protocol::ErrorCode;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -29,21 +31,20 @@ const PEERS_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const UNLISTED: &str = "corelog.console.peers does not list it, or it runs Apache Kafka";
 
 /// By node id. No node is in both maps.
-#[derive(Default)]
-pub struct Figures {
-    pub seen: BTreeMap<i64, Value>,
+pub struct Figures<T> {
+    pub seen: BTreeMap<i32, T>,
     /// The reason for each.
-    pub unseen: BTreeMap<i64, String>,
+    pub unseen: BTreeMap<i32, String>,
     /// The nodes for whose response a console has waited long.
-    pub silent: BTreeSet<i64>,
+    pub silent: BTreeSet<i32>,
 }
 
-pub fn read(options: &Options, route: &str) -> Result<Figures, String> {
+pub fn read<T: DeserializeOwned>(options: &Options, route: &str) -> Result<Figures<T>, String> {
     let message =
         |exception: Exception| exception.cause.as_deref().unwrap_or(&exception).message().to_owned();
     let props = cluster::load(options.command_config.as_deref()).map_err(message)?;
     let credentials = Credentials::new(props.clone(), options.certificate.as_deref())?;
-    let mut figures = Figures::default();
+    let mut figures = Figures { seen: BTreeMap::new(), unseen: BTreeMap::new(), silent: BTreeSet::new() };
     let Some(servers) = &options.bootstrap_server else {
         let session = Session::open(options.url.as_deref().unwrap_or(URL_DEFAULT), &credentials, None)?;
         return figures.add(session, route).map(|()| figures);
@@ -57,7 +58,7 @@ pub fn read(options: &Options, route: &str) -> Result<Figures, String> {
     // The named broker is the one most likely to be reachable.
     brokers.sort_by_key(|it| !servers.contains(&format!("{}:{}", it.host, it.port)));
     for broker in brokers {
-        let id = i64::from(broker.id);
+        let id = broker.id;
         if figures.seen.contains_key(&id) {
             continue;
         }
@@ -83,17 +84,17 @@ pub fn read(options: &Options, route: &str) -> Result<Figures, String> {
     Ok(figures)
 }
 
-impl Figures {
+impl<T: DeserializeOwned> Figures<T> {
     fn add(&mut self, mut session: Session<'_>, route: &str) -> Result<(), String> {
         session.sign_in()?;
         // The nonce keeps the console from returning a peer's response to an earlier command.
         let route = format!("{route}&nodes=all&nonce={}", crate::os::wall_clock().0);
         let since = Instant::now();
-        let is_pending = |node: &Value| node["figures"].is_null() && node["error"].is_null();
+        let is_pending = |node: &&NodeResult<Value>| node.figures.is_none() && node.error.is_none();
         let response = loop {
-            let response = session.get(&route)?;
-            let pending = list(&response["nodes"]).filter(|node| is_pending(node));
-            let pending = Vec::from_iter(pending.filter_map(|node| node["id"].as_i64()));
+            // Each node's figures are read on their own, so that one node cannot hide the others.
+            let response: Nodes<Value> = session.get(&route)?;
+            let pending = Vec::from_iter(response.nodes.iter().filter(is_pending).map(|node| node.id));
             if since.elapsed() > CONSOLE_PEER_TIMEOUT / 2 {
                 self.silent.extend(&pending);
             }
@@ -102,14 +103,16 @@ impl Figures {
             }
             std::thread::sleep(PEERS_POLL_INTERVAL);
         };
-        for (id, node) in list(&response["nodes"]).filter_map(|node| Some((node["id"].as_i64()?, node))) {
-            if node["figures"].is_object() {
-                self.seen.insert(id, node["figures"].clone());
-            } else {
-                self.unseen.insert(id, node["error"].as_str().unwrap_or("timed out").to_owned());
+        for NodeResult { id, figures, error } in response.nodes {
+            match figures.as_ref().map(T::deserialize) {
+                Some(Ok(figures)) => drop(self.seen.insert(id, figures)),
+                Some(Err(error)) => {
+                    drop(self.unseen.insert(id, format!("its response cannot be read: {error}")))
+                }
+                None => drop(self.unseen.insert(id, error.unwrap_or_else(|| "timed out".to_owned()))),
             }
         }
-        for id in list(&response["unlisted"]).filter_map(Value::as_i64) {
+        for id in response.unlisted {
             self.unseen.entry(id).or_insert_with(|| UNLISTED.to_owned());
         }
         self.unseen.retain(|id, _| !self.seen.contains_key(id));
@@ -150,10 +153,6 @@ fn console_url(
 
 fn host_of(broker: &Node) -> String {
     if broker.host.contains(':') { format!("[{}]", broker.host) } else { broker.host.clone() }
-}
-
-fn list(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
 }
 
 #[cfg(test)]

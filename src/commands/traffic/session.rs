@@ -6,6 +6,8 @@
 use crate::admin::access::node_suffix;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use console::api::session::{self, ErrorResponse, SessionState, SignIn};
+use console::api::to_json;
 use hyper::Uri;
 use mechanisms::oauth::message::Initial;
 use mechanisms::{Environment, Registry};
@@ -14,7 +16,8 @@ use security::sasl::Mechanism;
 use security::sasl::client::Method;
 use security::sasl::external::Provider;
 use security::sasl::settings::Source;
-use serde_json::{Value, json};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 use std::net::IpAddr;
 use std::time::Duration;
 use tls::http::{Client, Response};
@@ -41,8 +44,8 @@ pub struct Session<'a> {
     /// The scheme and authority, and the prefix of a proxy.
     url: String,
     is_private: bool,
-    /// The `Session` of `tools/console/web/types/node.d.ts`.
-    state: Value,
+    /// `None` until the console has described it.
+    state: Option<session::Session>,
     authorization: Option<String>,
     cookie: Option<String>,
 }
@@ -64,30 +67,37 @@ impl Credentials {
         })
     }
 
-    /// The `SignIn` of `tools/console/web/types/node.d.ts`.
-    fn form(&self, mechanisms: &Value) -> Result<Value, String> {
-        if mechanisms[0] == "SSL" {
+    fn form(&self, mechanisms: &[String]) -> Result<SignIn, String> {
+        if let Some(mechanism) = mechanisms.first().filter(|it| *it == "SSL") {
             let pem = self
                 .certificate
                 .as_ref()
                 .ok_or("the console needs a client certificate: pass --certificate")?;
-            return Ok(json!({"mechanism": "SSL", "pem": pem}));
+            return Ok(SignIn::Certificate { mechanism: mechanism.clone(), pem: pem.clone() });
         }
         let get = |key: &str| self.props.get(key).map(String::as_str);
-        let wanted =
-            || format!("the console needs a sign-in: pass --command-config with one of {mechanisms}");
+        let wanted = || {
+            format!("the console needs a sign-in: pass --command-config with one of {}", to_json(&mechanisms))
+        };
         get("sasl.mechanism").ok_or_else(wanted)?;
         let file = if get("sasl.jaas.config").is_some() { None } else { client::jaas_file()? };
         match (Source { get: &get, file: file.as_ref() }).client_login()? {
             Method::Password(login) if !login.is_token => {
                 let password = String::from_utf8_lossy(login.password.expose());
-                Ok(json!({"mechanism": login.mechanism.name(), "username": login.user, "password": password}))
+                Ok(SignIn::Password {
+                    mechanism: login.mechanism.name().to_owned(),
+                    username: login.user.to_string(),
+                    password: password.into_owned(),
+                })
             }
             Method::External(spec) if spec.mechanism == Mechanism::OAuthBearer => {
                 let registry = Registry::new(Environment::of_process(), |_, _| ());
                 let message = registry.client(&spec, "")?.step(&[])?.unwrap_or_default();
                 let initial = Initial::parse(&message).ok_or("the OAuth login returned no token")?;
-                Ok(json!({"mechanism": spec.mechanism.name(), "token": initial.token}))
+                Ok(SignIn::Token {
+                    mechanism: spec.mechanism.name().to_owned(),
+                    token: initial.token.to_string(),
+                })
             }
             _ => Err(wanted()),
         }
@@ -100,7 +110,7 @@ impl<'a> Session<'a> {
     pub fn open(
         given: &str,
         credentials: &'a Credentials,
-        expected: Option<(&str, i64)>,
+        expected: Option<(&str, i32)>,
     ) -> Result<Self, String> {
         // An address that is copied from a browser ends with the path of a page.
         let base = given.split('#').next().unwrap_or_default().trim_end_matches('/');
@@ -112,7 +122,7 @@ impl<'a> Session<'a> {
         let uri: Uri = url.parse().map_err(|_| format!("{given} is not a URL"))?;
         let is_private = uri.scheme_str() == Some("https") || uri.host().is_some_and(is_loopback);
         let mut session =
-            Self { credentials, url, is_private, state: Value::Null, authorization: None, cookie: None };
+            Self { credentials, url, is_private, state: None, authorization: None, cookie: None };
         let mut response = session.send("session", None)?;
         let other_node =
             || format!("{given} is another node's console. Run this on its host, or connect the consoles");
@@ -130,26 +140,26 @@ impl<'a> Session<'a> {
             session.authorization = Some(format!("Basic {}", STANDARD.encode(user)));
             response = session.send("session", None)?;
         }
-        session.state = session.decode(&response)?;
-        let state = &session.state;
-        if expected.is_some_and(|(cluster, node)| state["clusterId"] != cluster || state["nodeId"] != node) {
+        let state: session::Session = session.decode(&response)?;
+        if expected.is_some_and(|(cluster, node)| state.cluster_id != cluster || state.node_id != node) {
             return Err(other_node());
         }
+        session.state = Some(state);
         Ok(session)
     }
 
     /// Does nothing if the console has no sign-in.
     pub fn sign_in(&mut self) -> Result<(), String> {
-        if self.state["state"] == "signed_out" {
+        if let Some(state) = self.state.as_ref().filter(|it| it.state == SessionState::SignedOut) {
             self.check_private()?;
-            let response = self.send("session", Some(&self.credentials.form(&self.state["mechanisms"])?))?;
-            self.state = self.decode(&response)?;
+            let response = self.send("session", Some(&self.credentials.form(&state.mechanisms)?))?;
+            self.state = Some(self.decode(&response)?);
             self.cookie = response.cookie;
         }
         Ok(())
     }
 
-    pub fn get(&self, route: &str) -> Result<Value, String> {
+    pub fn get<T: DeserializeOwned>(&self, route: &str) -> Result<T, String> {
         self.decode(&self.send(route, None)?)
     }
 
@@ -160,11 +170,11 @@ impl<'a> Session<'a> {
         Err(format!("{} needs credentials, and has no TLS. Use https://, or a tunnel to localhost", self.url))
     }
 
-    fn send(&self, route: &str, body: Option<&Value>) -> Result<Response, String> {
+    fn send(&self, route: &str, body: Option<&SignIn>) -> Result<Response, String> {
         let client = &self.credentials.client;
         let url = self.url_of(route);
         match body {
-            Some(body) => client.post(&url, &self.headers(), body.to_string().as_bytes()),
+            Some(body) => client.post(&url, &self.headers(), to_json(body).to_string().as_bytes()),
             None => client.get(&url, &self.headers()),
         }
         .map_err(|why| format!("cannot reach the web console at {why}"))
@@ -179,18 +189,18 @@ impl<'a> Session<'a> {
             ("content-type", Some("application/json")),
             ("authorization", self.authorization.as_deref()),
             ("cookie", self.cookie.as_deref()),
-            ("x-csrf-token", self.state["csrfToken"].as_str()),
+            ("x-csrf-token", self.state.as_ref().map(|it| &*it.csrf_token)),
         ];
         all.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
     }
 
-    fn decode(&self, response: &Response) -> Result<Value, String> {
+    fn decode<T: DeserializeOwned>(&self, response: &Response) -> Result<T, String> {
         let body: Value = serde_json::from_slice(&response.body).unwrap_or_default();
-        let why = match (response.status, body["error"]["message"].as_str()) {
+        let why = match (response.status, ErrorResponse::message_of(&body)) {
             // A console responded, but lacks the route.
             (404, Some(_)) => EARLIER_RELEASE.to_owned(),
-            (_, Some(message)) => message.to_owned(),
-            (200, _) if body.is_object() => return Ok(body),
+            (_, Some(message)) => message,
+            (200, _) if let Ok(decoded) = T::deserialize(&body) => return Ok(decoded),
             (200 | 404, _) => "it serves no web console; see corelog.console.enable".to_owned(),
             (status, _) => {
                 format!("HTTP status {status}: {}", String::from_utf8_lossy(&response.body).trim())
@@ -260,7 +270,7 @@ mod tests {
             credentials: &credentials,
             url: "http://kafka.invalid".into(),
             is_private: false,
-            state: json!({"state": "signed_out"}),
+            state: Some(session::Session { state: SessionState::SignedOut, ..Default::default() }),
             authorization: None,
             cookie: None,
         };

@@ -5,7 +5,7 @@
 //! encodes it again for init, which thus gets only valid commands of authenticated clients.
 
 use crate::update;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 use std::io::{self, ErrorKind, Read, Write};
 
 pub const CONFIG_SIZE_MAX: u64 = 1 << 20;
@@ -76,35 +76,53 @@ pub struct Request {
 /// The error is the cause of a rejection.
 pub type Response = Result<String, String>;
 
-#[derive(Clone, Debug, Default, PartialEq)]
+/// Scripts read its keys. Those with a default are missing in the status of an earlier release.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Status {
     pub boot_id: String,
     pub version: String,
     pub update_id: String,
     /// The id of the release to which `rollback` returns, if the other slot has one.
+    #[serde(default)]
     pub previous_id: String,
     /// `rollback` has brought the node to the running release.
+    #[serde(rename = "rolled_back", default)]
     pub is_rolled_back: bool,
     pub config_id: String,
     /// How often this boot has restarted the broker for another config.
+    #[serde(rename = "config_restarts", default)]
     pub restarts_count: u64,
     /// Empty for a single node.
     pub cluster_id: String,
     /// An update or a config would be rolled back by a reboot.
+    #[serde(rename = "on_trial")]
     pub is_on_trial: bool,
+    #[serde(rename = "broker_ready")]
     pub is_broker_ready: bool,
     /// [`READY`] or another of those values.
+    #[serde(rename = "broker_state")]
     pub broker: String,
     /// Whether the broker is in contact with the quorum's leader. `None` if that is unknown.
+    #[serde(rename = "quorum_leader")]
     pub has_quorum_leader: Option<bool>,
     /// Why the broker is not ready, if that is known.
     pub error: String,
     /// What else makes the node unhealthy.
+    #[serde(default)]
     pub problems: Vec<String>,
     /// What this boot has rolled back or rejected.
     pub rollbacks: Vec<String>,
     /// Lines for people: slot, network, disks and memory.
     pub details: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct Report<'a> {
+    #[serde(flatten)]
+    status: &'a Status,
+    healthy: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node: Option<&'a str>,
 }
 
 impl Command {
@@ -212,50 +230,14 @@ impl Status {
         self.is_broker_ready && self.problems.is_empty()
     }
 
-    pub fn to_json(&self) -> Value {
-        json!({
-            "boot_id": self.boot_id,
-            "version": self.version,
-            "update_id": self.update_id,
-            "previous_id": self.previous_id,
-            "rolled_back": self.is_rolled_back,
-            "config_id": self.config_id,
-            "config_restarts": self.restarts_count,
-            "cluster_id": self.cluster_id,
-            "on_trial": self.is_on_trial,
-            "broker_ready": self.is_broker_ready,
-            "broker_state": self.broker,
-            "quorum_leader": self.has_quorum_leader,
-            "healthy": self.is_healthy(),
-            "error": self.error,
-            "problems": self.problems,
-            "rollbacks": self.rollbacks,
-            "details": self.details,
-        })
+    /// One line, with the keys in alphabetical order. `node` is the name by which a command has reached it.
+    pub fn to_json(&self, node: Option<&str>) -> String {
+        let report = Report { status: self, healthy: self.is_healthy(), node };
+        serde_json::to_value(report).expect("a status has no map").to_string()
     }
 
     pub fn parse(json: &str) -> Option<Status> {
-        let all: Value = serde_json::from_str(json).ok()?;
-        let text = |value: &Value| value.as_str().map(String::from);
-        let list = |value: &Value| value.as_array()?.iter().map(text).collect::<Option<_>>();
-        Some(Status {
-            boot_id: text(&all["boot_id"])?,
-            version: text(&all["version"])?,
-            update_id: text(&all["update_id"])?,
-            previous_id: text(&all["previous_id"]).unwrap_or_default(),
-            is_rolled_back: all["rolled_back"].as_bool().unwrap_or_default(),
-            config_id: text(&all["config_id"])?,
-            restarts_count: all["config_restarts"].as_u64().unwrap_or_default(),
-            cluster_id: text(&all["cluster_id"])?,
-            is_on_trial: all["on_trial"].as_bool()?,
-            is_broker_ready: all["broker_ready"].as_bool()?,
-            broker: text(&all["broker_state"])?,
-            has_quorum_leader: all["quorum_leader"].as_bool(),
-            error: text(&all["error"])?,
-            problems: list(&all["problems"]).unwrap_or_default(),
-            rollbacks: list(&all["rollbacks"])?,
-            details: list(&all["details"])?,
-        })
+        serde_json::from_str(json).ok()
     }
 }
 

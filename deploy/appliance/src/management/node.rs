@@ -125,7 +125,7 @@ impl Node {
             copy_exactly(body, &mut text, request.body_size).map(|()| text).context("the request")
         };
         match request.command {
-            Command::Status => Ok(self.status(facts).to_json().to_string()),
+            Command::Status => Ok(self.status(facts).to_json(None)),
             Command::Logs { since } => {
                 let (lines, next) = log::since(since);
                 Ok(lines.into_iter().fold(format!("{next} {}\n", facts.boot_id), |all, it| all + &it + "\n"))

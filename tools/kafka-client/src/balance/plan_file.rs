@@ -8,11 +8,45 @@ use super::saved::SavedPlan;
 use crate::failure::{ErrorKind, Exception};
 use crate::files;
 use planner::{Move, Reason};
-use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
 
 const KIND: &str = "corelog cluster balance plan";
 const VERSION: u64 = 1;
+
+/// The file without its checksum.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct File {
+    kind: String,
+    version: u64,
+    cluster_id: String,
+    disk_limit_percent: u8,
+    is_partial: bool,
+    moves: Vec<SavedMove>,
+    planned_for: BTreeMap<String, String>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct SavedMove {
+    topic: String,
+    partition: i32,
+    from: Vec<i32>,
+    to: Vec<i32>,
+    log_dirs: Vec<SavedDir>,
+    bytes: u64,
+    reason: String,
+    /// -1 if the reason names none.
+    reason_broker: i32,
+}
+
+#[derive(Serialize, Deserialize)]
+struct SavedDir {
+    broker: i32,
+    path: String,
+}
 
 impl SavedPlan {
     pub fn load(path: &str) -> Result<Self, Exception> {
@@ -35,15 +69,16 @@ impl SavedPlan {
     }
 
     pub(super) fn to_text(&self) -> String {
-        let mut root = json!({
-            "kind": KIND,
-            "version": VERSION,
-            "clusterId": self.cluster_id,
-            "diskLimitPercent": self.disk_percent_max,
-            "isPartial": self.is_partial,
-            "moves": self.moves.iter().map(encode_move).collect::<Value>(),
-            "plannedFor": self.basis,
-        });
+        let file = File {
+            kind: KIND.to_owned(),
+            version: VERSION,
+            cluster_id: self.cluster_id.clone(),
+            disk_limit_percent: self.disk_percent_max,
+            is_partial: self.is_partial,
+            moves: self.moves.iter().map(encode_move).collect(),
+            planned_for: self.basis.clone(),
+        };
+        let mut root = serde_json::to_value(file).expect("its map has strings as keys");
         root["checksum"] = checksum(root.clone()).into();
         format!("{root:#}\n")
     }
@@ -54,6 +89,7 @@ impl SavedPlan {
         }
         let mut root: Value =
             serde_json::from_str(text).map_err(|error| format!("it is not valid JSON: {error}"))?;
+        // These are checked before the rest is decoded, since another version may have another shape.
         if root["kind"] != KIND && root["plannedFor"].is_null() {
             return Err("it was not written by `corelog cluster balance --save-plan`".to_owned());
         }
@@ -75,59 +111,47 @@ fn checksum(mut root: Value) -> String {
     format!("crc32c:{:08x}", protocol::crc::crc32c(root.to_string().as_bytes()))
 }
 
-fn encode_move(planned: &Move) -> Value {
-    let dirs = planned.dirs.iter().map(|(broker, path)| json!({ "broker": broker, "path": path }));
-    json!({
-        "topic": planned.topic,
-        "partition": planned.partition,
-        "from": planned.from,
-        "to": planned.to,
-        "logDirs": dirs.collect::<Value>(),
-        "bytes": planned.bytes,
-        "reason": planned.reason.name(),
-        "reasonBroker": planned.reason.broker().unwrap_or(-1),
-    })
+fn encode_move(planned: &Move) -> SavedMove {
+    let dirs = planned.dirs.iter().map(|(broker, path)| SavedDir { broker: *broker, path: path.clone() });
+    SavedMove {
+        topic: planned.topic.clone(),
+        partition: planned.partition,
+        from: planned.from.clone(),
+        to: planned.to.clone(),
+        log_dirs: dirs.collect(),
+        bytes: planned.bytes,
+        reason: planned.reason.name().to_owned(),
+        reason_broker: planned.reason.broker().unwrap_or(-1),
+    }
 }
 
 fn decode(root: &Value) -> Option<SavedPlan> {
-    let moves: Vec<Move> = each(&root["moves"], decode_move)?;
-    let basis = root["plannedFor"].as_object()?.iter().map(|(key, value)| Some((key.clone(), text(value)?)));
-    if BTreeSet::from_iter(moves.iter().map(name)).len() < moves.len() {
+    let file = File::deserialize(root).ok()?;
+    let moves: Vec<Move> = file.moves.into_iter().map(decode_move).collect::<Option<_>>()?;
+    if BTreeSet::from_iter(moves.iter().map(name)).len() < moves.len() || file.disk_limit_percent > 100 {
         return None;
     }
     Some(SavedPlan {
-        cluster_id: text(&root["clusterId"])?,
-        disk_percent_max: u8::try_from(root["diskLimitPercent"].as_u64()?).ok().filter(|it| *it <= 100)?,
+        cluster_id: file.cluster_id,
+        disk_percent_max: file.disk_limit_percent,
         moves,
-        is_partial: root["isPartial"].as_bool()?,
-        basis: basis.collect::<Option<_>>()?,
+        is_partial: file.is_partial,
+        basis: file.planned_for,
     })
 }
 
-fn decode_move(row: &Value) -> Option<Move> {
+fn decode_move(saved: SavedMove) -> Option<Move> {
     let planned = Move {
-        topic: text(&row["topic"])?,
-        partition: int(&row["partition"])?,
-        from: each(&row["from"], int)?,
-        to: each(&row["to"], int)?,
-        dirs: each(&row["logDirs"], |dir| Some((int(&dir["broker"])?, text(&dir["path"])?)))?,
-        bytes: row["bytes"].as_u64()?,
-        reason: Reason::from_name(row["reason"].as_str()?, int(&row["reasonBroker"])?)?,
+        topic: saved.topic,
+        partition: saved.partition,
+        from: saved.from,
+        to: saved.to,
+        dirs: saved.log_dirs.into_iter().map(|dir| (dir.broker, dir.path)).collect(),
+        bytes: saved.bytes,
+        reason: Reason::from_name(&saved.reason, saved.reason_broker)?,
     };
     let is_valid = planned.to.len() == planned.from.len()
         && BTreeSet::from_iter(&planned.to).len() == planned.to.len()
         && planned.dirs.iter().all(|(id, _)| planned.to.contains(id));
     is_valid.then_some(planned)
-}
-
-fn each<T>(list: &Value, decode: impl Fn(&Value) -> Option<T>) -> Option<Vec<T>> {
-    list.as_array()?.iter().map(decode).collect()
-}
-
-fn int(value: &Value) -> Option<i32> {
-    value.as_i64()?.try_into().ok()
-}
-
-fn text(value: &Value) -> Option<String> {
-    value.as_str().map(str::to_owned)
 }
