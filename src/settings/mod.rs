@@ -22,7 +22,7 @@ use crate::services::cruise_control;
 use crate::settings::verdict::{Host, Verdict};
 use console::config as web;
 use metadata::config::Props;
-use metadata::config::error::ConfigError;
+use metadata::config::error::{ConfigError, Subject};
 use metadata::config::keys;
 use metadata::config::own;
 use metadata::config::properties::{self, Entry};
@@ -291,7 +291,7 @@ pub fn located(
     error: &ConfigError,
 ) -> String {
     let mut locations: Vec<String> = Vec::new();
-    for key in keys_of(&error.message) {
+    for key in keys_of(error) {
         // `node.id` and `broker.id` are synonyms, and only one of them is assigned.
         let is_meant = |name: &str| name == key || (key == "broker.id" && name == "node.id");
         let location = if let Some((name, _)) = overrides.iter().find(|(name, _)| is_meant(name)) {
@@ -308,7 +308,7 @@ pub fn located(
         }
     }
     // An override may cause the conflict even if the message does not name it.
-    let is_of_one_value = error.message.contains(" for configuration ") && !locations.is_empty();
+    let is_of_one_value = matches!(error.subject, Subject::Value(_)) && !locations.is_empty();
     let is_of_an_override = locations.iter().any(|location| location.starts_with("--override "));
     let mut location = if locations.is_empty() { file.to_string() } else { locations.join("; ") };
     if !is_of_one_value && !is_of_an_override && !overrides.is_empty() {
@@ -318,14 +318,13 @@ pub fn located(
     format!("{location}: {error}")
 }
 
-/// The keys that an error message names. A message about a value may quote any text, and has the form `...
-/// for configuration KEY: ...`.
-fn keys_of(message: &str) -> Vec<&str> {
-    if let Some((_, rest)) = message.split_once(" for configuration ") {
-        return rest.split_once(':').map(|(key, _)| key).into_iter().collect();
+/// The keys that an error names. A message about a value may quote any text.
+fn keys_of(error: &ConfigError) -> Vec<&str> {
+    if let Subject::Value(key) = &error.subject {
+        return vec![key];
     }
     let is_of_key = |c: char| c.is_ascii_alphanumeric() || ['.', '_', '-'].contains(&c);
-    let words = message.split(|c| !is_of_key(c)).map(|word| word.trim_end_matches('.'));
+    let words = error.message.split(|c| !is_of_key(c)).map(|word| word.trim_end_matches('.'));
     words.filter(|word| word.contains('.') || *word == "listeners").collect()
 }
 

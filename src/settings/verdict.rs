@@ -12,7 +12,6 @@ use metadata::config::sasl::SaslConfig;
 use metadata::config::static_config::{Notices, StaticConfig, UnsupportedConfig};
 use metadata::config::unsupported::Unsupported;
 use security::jaas;
-use security::sasl::classes::KAFKA_VALIDATOR;
 
 /// Where the node's files and secrets are.
 #[derive(Clone, Copy)]
@@ -87,22 +86,13 @@ fn check_without_files(config: &StaticConfig) -> Result<(), String> {
             tls::Context::load(&tls::Settings::of_listener(&without_stores, &listener.name, has_sasl)?)?;
         }
     }
-    if let Err(cause) = objects::Config::read(config)
-        && cause.starts_with("remote.log.storage.manager.class.name")
-    {
-        return Err(cause);
-    }
+    objects::Config::check_class(config)?;
     let registry = Registry::new(Environment::of_process(), |_, _| ());
     for (name, listener) in &sasl.listeners {
         for spec in &listener.external {
-            let handler = spec.keys.get("sasl.server.callback.handler.class");
-            // The later checks of this validator are about its URL, which Java options must allow.
-            if handler.is_some_and(|class| class.expose() == KAFKA_VALIDATOR.as_bytes())
-                && let Err(cause) = registry.check_server(spec)
-                && ["sasl.oauthbearer.expected.", ".jwt.validator.class"].iter().any(|it| cause.contains(it))
-            {
-                return Err(format!("{} of listener {name}: {cause}", spec.mechanism));
-            }
+            registry
+                .check_server_claims(spec)
+                .map_err(|cause| format!("{} of listener {name}: {cause}", spec.mechanism))?;
         }
     }
     Ok(())

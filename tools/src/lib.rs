@@ -61,8 +61,7 @@ fn conclude(tool: &'static Tool, exit: EarlyExit, streams: &mut Streams<'_>) -> 
         EarlyExit::PrintedAsFailure(text) => return (1, streams.out.write_all(text.as_bytes())),
         EarlyExit::OutputFailed(error) => return (1, Err(error)),
         EarlyExit::Usage(message) => format!("{message}\n{}", options::usage(tool)),
-        EarlyExit::ParseError { why, text } if tool.uncaught == Uncaught::Plain => {
-            let suggestion = text.find("\nDid you mean").map_or("", |at| &text[at..]);
+        EarlyExit::ParseError { why, suggestion, .. } if tool.uncaught == Uncaught::Plain => {
             format!("Command line error: {why}. Type --help for help.\n{suggestion}")
         }
         EarlyExit::ParseError { text, .. } | EarlyExit::Stopped(text) => text,

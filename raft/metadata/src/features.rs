@@ -14,6 +14,10 @@ pub struct MetadataVersion(pub i16);
 pub const METADATA_VERSION: &str = "metadata.version";
 /// The version of the Raft control records. Raft stores it, so it has no FeatureLevelRecord.
 pub const KRAFT_VERSION: &str = "kraft.version";
+/// Ends the controller's error for an upgrade of `kraft.version`, while it has not heard from every voter
+/// since its election or their start. UpdateFeatures has no error code for that, so this text is part of the
+/// protocol: `corelog features` of every release retries on it.
+pub const VOTERS_PENDING: &str = "Not all voters have told the leader yet that they support it.";
 /// KIP-890.
 pub const TRANSACTION_VERSION: &str = "transaction.version";
 /// KIP-848.

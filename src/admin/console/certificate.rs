@@ -23,11 +23,10 @@ pub fn user(listener: &Context, key: &str, chain: &str) -> Result<String, String
     let mut server = listener.accept()?;
     handshake(&mut client.connect("localhost")?, &mut server).map_err(|error| {
         // A client sends no certificate whose issuer the server does not name.
-        let cause = error.to_string();
-        if cause.contains("sent no certificate") {
+        if tls::lacks_certificate(&error) {
             "its issuer is not in the trust store".to_owned()
         } else {
-            cause
+            error.to_string()
         }
     })?;
     listener.user(&server)?.ok_or_else(|| "the listener did not request it".to_owned())

@@ -10,6 +10,7 @@ use crate::settings::{self, Settings};
 use kafka_client::admin::configs::Entry;
 use metadata::config::describe::Source;
 use metadata::config::dynamic::Scope;
+use metadata::config::error::Subject;
 use metadata::config::unsupported::{self, Unsupported};
 use metadata::config::{Props, keys, policy};
 use std::collections::BTreeSet;
@@ -159,23 +160,21 @@ fn load(id: i32, configs: &Configs, report: &mut Report) -> Option<(Settings, Ve
     let mut last = None;
     let mut is_reduced = false;
     loop {
-        let cause = match settings::from_props(props.clone(), &[], None) {
-            Err(error) => error.message,
+        // An error about one key has it as its subject, or starts with it.
+        let (key, cause) = match settings::from_props(props.clone(), &[], None) {
+            Err(error) => match error.subject {
+                Subject::Value(key) | Subject::EmptyList(key) => (Some(key), error.message),
+                _ => (error.message.split_once(": ").map(|(key, _)| key.to_owned()), error.message),
+            },
             Ok(settings) => {
                 let verdict = verdict::of(&settings.config, &settings.notices, Some(dynamic), Host::Other);
                 let cause = verdict.secured.as_ref().err().cloned();
                 last = Some((settings, verdict));
                 let Some(cause) = cause else { return last };
-                cause
+                (cause.split([':', ' ']).next().map(str::to_owned), cause)
             }
         };
-        let is_about = |key: &&String| {
-            [format!("{key}: "), format!("{key} has "), format!("Configuration '{key}' ")]
-                .iter()
-                .any(|it| cause.starts_with(it))
-                || cause.contains(&format!(" for configuration {key}: "))
-        };
-        let key = props.keys().find(is_about).cloned();
+        let key = key.filter(|key| props.contains_key(key));
         // A conflict between keys may come from the removal of one.
         if key.is_some() || !is_reduced || last.is_some() {
             report.blocker("static-config", format!("A node would not start: {cause}"), REPLACE).node(id);

@@ -28,6 +28,7 @@ use crate::output;
 use crate::settings::environment::Note;
 use crate::settings::{self, Settings};
 use crate::start::{self, StartOptions};
+use metadata::config::error::Subject;
 use metadata::config::{Props, properties};
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -219,10 +220,7 @@ impl Draft {
         let mut settings = settings::from_props(self.props.clone(), &[], Some(&source)).map_err(|error| {
             let is_of_key = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
             let keys = error.message.split(|c| !is_of_key(c)).map(|word| word.trim_end_matches('.'));
-            // Kafka's error message for a malformed endpoint says "listeners" even if the endpoint is in
-            // `advertised.listeners`.
-            let advertised = format!("listeners from '[{}]'", self.list("advertised.listeners").join(", "));
-            let is_advertised = error.message.contains(&advertised);
+            let is_advertised = error.subject == Subject::AdvertisedEndpoint;
             let keys = keys
                 .map(|key| if is_advertised && key == "listeners" { "advertised.listeners" } else { key });
             let mut names: Vec<&str> = keys.filter_map(|key| self.origins.get(key)).map(|it| &**it).collect();

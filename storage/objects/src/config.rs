@@ -76,21 +76,44 @@ impl Config {
 
     /// Like [`Self::read`], with the variables that choose the credentials and the proxy.
     pub fn read_in(config: &StaticConfig, environment: &Props) -> Result<Option<Self>, String> {
+        let Some(class) = Class::read(config)? else { return Ok(None) };
+        let settings = config.settings();
+        let prefix = settings.text("remote.log.storage.manager.impl.prefix").unwrap_or_default();
+        let options = Options::new(config.originals(), &prefix);
+        let place = match class {
+            Class::Aiven => Some(aiven(&options, environment)?),
+            Class::Local => Some(local(&options, &config.node.log_dirs)?),
+            Class::NoOp => None,
+        };
+        Ok(Some(Self { place, limits: Limits::read(settings) }))
+    }
+
+    /// The part of [`Self::read`] that needs no file, secret or variable.
+    pub fn check_class(config: &StaticConfig) -> Result<(), String> {
+        Class::read(config).map(drop)
+    }
+}
+
+enum Class {
+    Aiven,
+    Local,
+    NoOp,
+}
+
+impl Class {
+    fn read(config: &StaticConfig) -> Result<Option<Self>, String> {
         let settings = config.settings();
         if !config.node.is_broker || !settings.read::<bool>("remote.log.storage.system.enable") {
             return Ok(None);
         }
-        let prefix = settings.text("remote.log.storage.manager.impl.prefix").unwrap_or_default();
-        let options = Options::new(config.originals(), &prefix);
         let built_in = format!("built in are {AIVEN_CLASS} and {LOCAL_CLASS}");
-        let place = match settings.text(CLASS_KEY).as_deref() {
-            Some(AIVEN_CLASS) => Some(aiven(&options, environment)?),
-            Some(LOCAL_CLASS) => Some(local(&options, &config.node.log_dirs)?),
-            Some(NO_OP_CLASS) => None,
-            Some(class) => return Err(format!("{CLASS_KEY}: {class} cannot be loaded; {built_in}")),
-            None => return Err(format!("{CLASS_KEY}: must be set for tiered storage; {built_in}")),
-        };
-        Ok(Some(Self { place, limits: Limits::read(settings) }))
+        match settings.text(CLASS_KEY).as_deref() {
+            Some(AIVEN_CLASS) => Ok(Some(Self::Aiven)),
+            Some(LOCAL_CLASS) => Ok(Some(Self::Local)),
+            Some(NO_OP_CLASS) => Ok(Some(Self::NoOp)),
+            Some(class) => Err(format!("{CLASS_KEY}: {class} cannot be loaded; {built_in}")),
+            None => Err(format!("{CLASS_KEY}: must be set for tiered storage; {built_in}")),
+        }
     }
 }
 

@@ -10,7 +10,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
-use tls::http::Response;
+use tls::http::{Failure, FailureKind, Response};
 
 const REFERENCES_MAX: usize = 100;
 const NAME_SIZE_MAX: usize = 512;
@@ -131,7 +131,7 @@ impl<'a> Load<'a> {
         for (index, server) in order.take(servers.len()).take_while(|_| Instant::now() < self.deadline) {
             let headers = Vec::from_iter(server.headers.iter().map(|(name, value)| (*name, value.as_str())));
             let name = client.server(&server.url);
-            failure = match client.get(&format!("{}{path}", server.url), &headers) {
+            failure = match client.try_get(&format!("{}{path}", server.url), &headers) {
                 Ok(Response { status: status @ (408 | 429 | 502..), .. }) => {
                     unavailable(&format!("{name} returned HTTP {status}"))
                 }
@@ -140,8 +140,8 @@ impl<'a> Load<'a> {
                     self.unusable(&format!("the registry at {name} returned HTTP 500"))
                 }
                 Ok(response) => return Ok((response, name)),
-                Err(cause) if cause.contains("the response is larger") => return Err(self.too_large()),
-                Err(cause) => unavailable(&cause),
+                Err(Failure { kind: FailureKind::TooLarge, .. }) => return Err(self.too_large()),
+                Err(failure) => unavailable(&failure.message),
             };
             preferred.store((index + 1) % servers.len(), Ordering::Relaxed);
         }

@@ -102,8 +102,9 @@ pub enum EarlyExit {
     PrintedAsFailure(String),
     /// A line on standard error and the tool's usage below it, exit code 1.
     Usage(String),
-    /// An error of the nested parser: the reason, and the full text with the usage. Exit code 1.
-    ParseError { why: String, text: String },
+    /// An error of the nested parser: the reason, the full text with the usage, and the similar names with
+    /// which that ends. Exit code 1.
+    ParseError { why: String, text: String, suggestion: String },
     /// Prints the text verbatim on standard error, with exit code 1.
     Stopped(String),
     /// An uncaught exception, printed according to `Tool::uncaught`, with exit code 1.

@@ -9,7 +9,9 @@ use kafka_client::admin::entry_result;
 use kafka_client::cluster::{Cluster, Route, checked, load};
 use kafka_client::failure::{ErrorKind, Exception};
 use kafka_client::health::broker_configs::{BrokerConfigs, MIN_ISR, min_isr_command};
-use metadata::features::{ELR_VERSION, FEATURES, Feature, KRAFT_VERSION, METADATA_VERSION, MetadataVersion};
+use metadata::features::{
+    ELR_VERSION, FEATURES, Feature, KRAFT_VERSION, METADATA_VERSION, MetadataVersion, VOTERS_PENDING,
+};
 use protocol::client::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use protocol::client::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
 use std::collections::BTreeMap;
@@ -87,8 +89,6 @@ pub static TOOL: Tool = Tool {
 const ORDER: [&str; 6] =
     [KRAFT_VERSION, "transaction.version", "group.version", ELR_VERSION, "share.version", "streams.version"];
 
-/// Ends the controller's error while it has not heard from every voter since its election or their start.
-const VOTERS_PENDING: &str = "Not all voters have told the leader yet that they support it.";
 const VOTERS_TIMEOUT: Duration = Duration::from_secs(15);
 const VOTERS_BACKOFF: Duration = Duration::from_millis(250);
 /// A broker that does not respond must not hold up an upgrade.
@@ -171,7 +171,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let controllers = options.value("bootstrap-controller");
     let Some(servers) = options.value("bootstrap-server").or(controllers) else {
         let why = "You must specify either --bootstrap-controller or --bootstrap-server.".to_owned();
-        return Err(EarlyExit::ParseError { text: format!("{why}\n"), why });
+        return Err(EarlyExit::ParseError { text: format!("{why}\n"), why, suggestion: String::new() });
     };
     let mut cluster = Cluster::new(servers, controllers.is_some(), config)?;
     if options.command() == "describe" {

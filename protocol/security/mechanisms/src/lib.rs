@@ -55,6 +55,12 @@ impl Registry {
         self.acceptor(spec).map(drop)
     }
 
+    /// The part of [`Self::check_server`] that holds on any host: which claims Kafka's validator expects.
+    /// Its URL depends on the Java options, which must allow it.
+    pub fn check_server_claims(&self, spec: &Spec) -> Result<(), String> {
+        oauth::server::check_claims(Options { spec, environment: &self.environment })
+    }
+
     /// Checks a client's settings and files, without the network.
     pub fn check_client(&self, spec: &Spec) -> Result<(), String> {
         self.initiator(spec).map(drop)

@@ -59,8 +59,22 @@ pub struct Response {
 /// A request without a complete response.
 pub struct Failure {
     pub message: String,
-    /// Whether the network failed, as opposed to a rejected certificate or a malformed message.
-    pub is_transient: bool,
+    pub kind: FailureKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FailureKind {
+    /// The network failed, so a retry may succeed.
+    Transient,
+    /// The body exceeds `body_size_max`.
+    TooLarge,
+    /// Such as a rejected certificate or a malformed message.
+    Other,
+}
+
+#[derive(Debug)]
+struct TooLarge {
+    size_max: usize,
 }
 
 /// Where a request goes.
@@ -131,7 +145,7 @@ impl Client {
         headers: &[(&str, &str)],
         body: Option<&[u8]>,
     ) -> Result<Response, Failure> {
-        let route = self.route(url).map_err(|it| Failure { message: it.into(), is_transient: false })?;
+        let route = self.route(url).map_err(|it| Failure { message: it.into(), kind: FailureKind::Other })?;
         let mut step = "encoding the request";
         let exchange = || {
             let (request, call) = encode(method, &route, headers, body)?;
@@ -149,9 +163,11 @@ impl Client {
         let outcome = exchange();
         outcome.map_err(|cause| Failure {
             message: format!("{route}: {step} failed: {cause}"),
-            is_transient: cause
-                .downcast_ref::<io::Error>()
-                .is_some_and(|it| it.kind() != ErrorKind::InvalidData),
+            kind: match cause.downcast_ref::<io::Error>() {
+                Some(error) if error.kind() != ErrorKind::InvalidData => FailureKind::Transient,
+                _ if cause.is::<TooLarge>() => FailureKind::TooLarge,
+                _ => FailureKind::Other,
+            },
         })
     }
 
@@ -202,7 +218,7 @@ impl Client {
                 stream.input.drain(..used);
                 body.extend_from_slice(&buffer[..size]);
                 if body.len() > self.body_size_max {
-                    return Err(format!("the response is larger than {} bytes", self.body_size_max).into());
+                    return Err(TooLarge { size_max: self.body_size_max }.into());
                 }
                 if used == 0 && !stream.fill()? {
                     let is_clean = stream.session.as_ref().is_none_or(Session::is_closed_by_peer);
@@ -221,6 +237,14 @@ impl Client {
         Ok(Response { status: head.status().as_u16(), body, retry_after, cookie, location })
     }
 }
+
+impl fmt::Display for TooLarge {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "the response is larger than {} bytes", self.size_max)
+    }
+}
+
+impl Error for TooLarge {}
 
 impl fmt::Display for Route {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {

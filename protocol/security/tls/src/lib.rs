@@ -25,6 +25,6 @@ mod verdicts;
 mod verifier;
 
 pub use context::Context;
-pub use session::Session;
+pub use session::{Session, lacks_certificate};
 pub use settings::{CRL_LOCATION, ClientAuth, Settings};
 pub use stores::private_key;

@@ -176,7 +176,7 @@ impl Session {
     /// Returns the size of the plaintext.
     fn process(&mut self, take: &mut impl FnMut(&[u8]) -> usize) -> io::Result<usize> {
         let state = self.connection.process_new_packets();
-        let state = state.map_err(|error| io::Error::new(ErrorKind::InvalidData, describe(&error)))?;
+        let state = state.map_err(|error| io::Error::new(ErrorKind::InvalidData, Failure(error)))?;
         self.is_closed_by_peer |= state.peer_has_closed();
         let mut reader = self.connection.reader();
         while let Ok(chunk @ [_, ..]) = reader.fill_buf() {
@@ -187,6 +187,24 @@ impl Session {
         }
         Ok(state.plaintext_bytes_to_read())
     }
+}
+
+/// The inner error of an `io::Error` that TLS itself has caused.
+#[derive(Debug)]
+struct Failure(Error);
+
+impl std::fmt::Display for Failure {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str(&describe(&self.0))
+    }
+}
+
+impl std::error::Error for Failure {}
+
+/// Whether a server's handshake has failed because the client sent no certificate.
+#[must_use]
+pub fn lacks_certificate(error: &io::Error) -> bool {
+    matches!(error.get_ref().and_then(|it| it.downcast_ref()), Some(Failure(Error::NoCertificatesPresented)))
 }
 
 /// The common failures in an operator's terms.

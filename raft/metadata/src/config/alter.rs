@@ -346,7 +346,7 @@ fn new_value(
     change: &Change<'_>,
 ) -> Result<Option<String>, ConfigError> {
     let op = Op::of_number(change.op)
-        .ok_or_else(|| ConfigError { code: Code::UnknownServerError, message: String::new() })?;
+        .ok_or_else(|| ConfigError::invalid_config("").with_code(Code::UnknownServerError))?;
     let value = change.value.unwrap_or_default();
     let name = match op {
         Op::Set => return Ok(Some(value.to_string())),

@@ -7,7 +7,7 @@
 use std::path::{Path, absolute};
 
 use super::Props;
-use super::error::ConfigError;
+use super::error::{ConfigError, Subject};
 use super::java;
 use super::listener::{
     self, Endpoint, ProtocolMap, SecurityProtocol, listener_name, parse_endpoints, protocol_of,
@@ -488,7 +488,9 @@ pub fn check(originals: &Props, settings: &Settings) -> Result<NodeConfig, Confi
         servers.iter().map(|entry| parse_bootstrap_server(entry)).collect::<Result<_, _>>()?;
     let (inter_broker_listener, inter_broker_protocol) = inter_broker(originals, settings, &protocols)?;
     let advertised = match settings.read::<Option<Vec<String>>>("advertised.listeners") {
-        Some(texts) => Some(parse_endpoints(&texts, &protocols, false)?),
+        Some(texts) => Some(
+            parse_endpoints(&texts, &protocols, false).map_err(|it| it.about(Subject::AdvertisedEndpoint))?,
+        ),
         None => None,
     };
     let own_voter = voters.iter().find(|voter| voter.id == id);

@@ -5,7 +5,7 @@
 //!
 //! Invariant: text that parses is printed in a form that parses to the same value.
 
-use super::error::ConfigError;
+use super::error::{ConfigError, Subject};
 use super::java;
 use super::key::{DefaultValue, Key, Kind, Rule};
 
@@ -164,18 +164,17 @@ fn check_list(
     one_of: &[&str],
     may_be_empty: bool,
 ) -> Result<(), ConfigError> {
+    let empty = |message| ConfigError::invalid_config(message).about(Subject::EmptyList(name.to_owned()));
     if elements.is_empty() && !may_be_empty {
         let valid =
             if one_of.is_empty() { "any non-empty value".to_string() } else { java::list_text(one_of) };
-        return Err(ConfigError::invalid_config(format!(
+        return Err(empty(format!(
             "Configuration '{name}' must not be empty. Valid values include: {valid}"
         )));
     }
     for element in elements {
         if element.is_empty() {
-            return Err(ConfigError::invalid_config(format!(
-                "Configuration '{name}' values must not be empty."
-            )));
+            return Err(empty(format!("Configuration '{name}' values must not be empty.")));
         }
         if !one_of.is_empty() && !one_of.contains(&element.as_str()) {
             let reason = format!("String must be one of: {}", one_of.join(", "));

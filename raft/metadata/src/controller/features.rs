@@ -131,7 +131,7 @@ impl Turn<'_> {
             return if level < current {
                 Err(invalid("Can't downgrade the version of this feature."))
             } else if level > current && !self.settings.may_raise_quorum {
-                Err(invalid("Not all voters have told the leader yet that they support it."))
+                Err(invalid(crate::features::VOTERS_PENDING))
             } else {
                 Ok(Vec::new())
             };

@@ -18,7 +18,7 @@ use serde_json::Value;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::time::{Duration, Instant};
-use tls::http::{Client, Failure, Response};
+use tls::http::{Client, Failure, FailureKind, Response};
 
 const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 /// For each object. Strimzi's provider retries for about 19 s.
@@ -121,7 +121,7 @@ fn fetch(kind: Kind, path: &str, retry_time: Duration) -> Result<Props, String> 
 fn retry_delay(result: &Result<Response, Failure>, backoff: Duration, left: Duration) -> Option<Duration> {
     let requested = match result {
         Ok(Response { status: 429 | 500.., retry_after, .. }) => retry_after.unwrap_or_default(),
-        Err(Failure { is_transient: true, .. }) => Duration::ZERO,
+        Err(Failure { kind: FailureKind::Transient, .. }) => Duration::ZERO,
         _ => return None,
     };
     (!left.is_zero()).then(|| backoff.max(requested).min(left))
@@ -189,7 +189,7 @@ mod tests {
                 location: None,
             })
         };
-        let failure = |is_transient| Err(Failure { message: String::new(), is_transient });
+        let failure = |kind| Err(Failure { message: String::new(), kind });
         for (result, delay_ms) in [
             (response(200, Some(1)), None),
             (response(401, None), None),
@@ -199,8 +199,8 @@ mod tests {
             (response(429, Some(0)), Some(100)),
             (response(503, Some(u64::MAX)), Some(5000)),
             (response(500, None), Some(100)),
-            (failure(true), Some(100)),
-            (failure(false), None),
+            (failure(FailureKind::Transient), Some(100)),
+            (failure(FailureKind::Other), None),
         ] {
             let delay = |left| retry_delay(&result, BACKOFF_MIN, Duration::from_secs(left));
             assert_eq!([delay(5), delay(0)], [delay_ms.map(Duration::from_millis), None]);

@@ -240,8 +240,9 @@ impl Parser {
     fn wrong(self, why: &str, near: Option<String>) -> EarlyExit {
         // argparse4j counts the newline towards the line width.
         let line = wrap(&format!("{}: error: {why}\n", self.program()), 0);
-        let text = format!("{}{line}{}", self.usage(), near.unwrap_or_default());
-        EarlyExit::ParseError { why: why.to_owned(), text }
+        let suggestion = near.unwrap_or_default();
+        let text = format!("{}{line}{suggestion}", self.usage());
+        EarlyExit::ParseError { why: why.to_owned(), text, suggestion }
     }
 
     fn syntax(self, opt: &Opt) -> String {

@@ -198,7 +198,15 @@ fn unsecured(options: Options<'_>) -> Result<(Proof, Rules), String> {
     Ok((proof, Rules { expiry_skew_ms: skew_ms, start_skew_ms: skew_ms, users, ..Rules::default() }))
 }
 
-fn kafka(options: Options<'_>, warn: Warn) -> Result<(Proof, Rules), String> {
+pub fn check_claims(options: Options<'_>) -> Result<(), String> {
+    match options.raw("sasl.server.callback.handler.class") {
+        Some(KAFKA_VALIDATOR) => kafka_rules(options).map(drop),
+        _ => Ok(()),
+    }
+}
+
+/// The settings of Kafka's validator, apart from those of its keys.
+fn kafka_rules(options: Options<'_>) -> Result<Rules, String> {
     let key = "sasl.oauthbearer.jwt.validator.class";
     if let Some(class) = options.get(key)
         && !matches!(
@@ -219,7 +227,7 @@ fn kafka(options: Options<'_>, warn: Warn) -> Result<(Proof, Rules), String> {
     let audiences =
         expected("audience")?.unwrap_or_default().split(',').map(str::trim).filter(|it| !it.is_empty());
     let skew_ms = i64::from(options.number::<u32>("sasl.oauthbearer.clock.skew.seconds", 30)?) * 1000;
-    let rules = Rules {
+    Ok(Rules {
         filter: None,
         expiry_skew_ms: skew_ms,
         start_skew_ms: skew_ms,
@@ -229,7 +237,11 @@ fn kafka(options: Options<'_>, warn: Warn) -> Result<(Proof, Rules), String> {
         token_type: None,
         has_numeric_users: false,
         users: vec![UserClaim::new(options.get("sasl.oauthbearer.sub.claim.name").unwrap_or("sub"))],
-    };
+    })
+}
+
+fn kafka(options: Options<'_>, warn: Warn) -> Result<(Proof, Rules), String> {
+    let rules = kafka_rules(options)?;
     let endpoint = Endpoint::of_kafka(options, "sasl.oauthbearer.jwks.endpoint.url")?.for_jwks();
     let refresh_ms = options.number("sasl.oauthbearer.jwks.endpoint.refresh.ms", 3_600_000)?;
     let source = Source {

@@ -167,6 +167,7 @@ fn a_proxys_failure_names_the_server_the_proxy_and_the_step() {
         let failure = client_behind(port).try_get(&format!("{scheme}://127.0.0.1:1/"), &[]).err().unwrap();
         let message = failure.message;
         assert!(message.starts_with(&format!("127.0.0.1:1 via proxy 127.0.0.1:{port}: ")), "{message}");
-        assert!(message.ends_with(cause) && failure.is_transient == is_transient, "{message}");
+        assert!(message.ends_with(cause), "{message}");
+        assert_eq!(failure.kind == tls::http::FailureKind::Transient, is_transient, "{message}");
     }
 }
