@@ -25,7 +25,9 @@ pub mod reporter;
 mod server;
 mod socket;
 
-pub use console::{PEER_TIMEOUT as CONSOLE_PEER_TIMEOUT, config as console_view, url as console_url};
+pub use console::{
+    PEER_TIMEOUT as CONSOLE_PEER_TIMEOUT, api_named, config as console_view, url as console_url,
+};
 
 use crate::log;
 use crate::metrics::bean_filter;

@@ -16,7 +16,7 @@ use console::call::Failure;
 use shards::report::{Cause, Report, ReportRequest, SlowRequest, WatchdogReport};
 use shards::{Observer, Pending};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -216,19 +216,28 @@ impl Day {
 }
 
 impl Slow {
-    /// Keeps the worst request of each cause first, so that one culprit does not displace all others.
+    /// Keeps the worst request of each cause first, and then that of each API, topic and client id. So one
+    /// culprit does not displace all others, and a filter still finds them.
     fn truncate(&mut self, count_max: usize) {
         if self.worst.len() <= count_max {
             return;
         }
         self.worst.sort_by_key(|request| Reverse(request.delay));
-        let mut is_seen = [false; Cause::NAMES.len()];
-        let (mut kept, rest): (Vec<_>, Vec<_>) =
-            self.worst.drain(..).partition(|it| !std::mem::replace(&mut is_seen[it.cause.index()], true));
-        kept.extend(rest);
-        kept.truncate(count_max);
-        kept.shrink_to_fit();
-        self.worst = kept;
+        let mut causes = BTreeSet::new();
+        let mut apis = BTreeSet::new();
+        let mut topics = BTreeSet::new();
+        let mut client_ids = BTreeSet::new();
+        let mut ranked = Vec::from_iter(self.worst.iter().map(|it| {
+            let is_first = [
+                causes.insert(it.cause.index()),
+                apis.insert(it.api.code()),
+                topics.insert(it.partition.as_ref().map(|(topic, _)| topic)),
+                client_ids.insert(&it.client_id),
+            ];
+            (is_first.iter().take_while(|is_first| !**is_first).count(), it)
+        }));
+        ranked.sort_by_key(|(rank, _)| *rank);
+        self.worst = ranked.iter().take(count_max).map(|(_, it)| Arc::clone(it)).collect();
     }
 }
 
@@ -283,6 +292,20 @@ pub mod tests {
             assert!(day.minutes[&minute].worst.len() <= RECENT_REQUESTS_COUNT_MAX);
         }
         assert_eq!(day.minutes.len(), 1);
+    }
+
+    #[test]
+    fn a_minute_keeps_the_worst_request_of_each_api_topic_and_client() {
+        let least = |number| request(number, 0, 100, Cause::Unknown);
+        let others = [
+            SlowRequest { api: ApiKey::Fetch, ..least(1) },
+            SlowRequest { partition: Some(("other".into(), 0)), ..least(2) },
+            SlowRequest { client_id: "other".into(), ..least(3) },
+        ];
+        let many = (4..200).map(|number| request(number, 0, 1000 + number, Cause::Unknown));
+        let mut slow = Slow { worst: many.chain(others).map(Arc::new).collect(), ..Slow::default() };
+        slow.truncate(5);
+        assert_eq!(Vec::from_iter(slow.worst.iter().map(|it| it.number)), [199, 1, 2, 3, 198]);
     }
 
     #[test]

@@ -22,6 +22,7 @@ mod sample;
 mod slow;
 
 pub use peers::TIMEOUT as PEER_TIMEOUT;
+pub use slow::api_named;
 
 use crate::view::{Facts, Lifecycle};
 use console::call::{Failure, Kind};

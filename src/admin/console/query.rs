@@ -13,7 +13,8 @@ use shards::report::NAME_SIZE_MAX;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The query parameters that a peer gets. A new `nonce` bypasses the cache of the peers' responses.
-const PARAMS: [&str; 9] = ["since", "until", "seconds", "limit", "shard", "topic", "cause", "sort", "nonce"];
+const PARAMS: [&str; 11] =
+    ["since", "until", "seconds", "limit", "shard", "topic", "client", "api", "cause", "sort", "nonce"];
 /// The shards truncate a name between characters, which have up to four bytes.
 const WHOLE_NAME_SIZE_MAX: usize = NAME_SIZE_MAX - 4;
 /// Java's default client id is this prefix, followed by the transactional id or else by a number.

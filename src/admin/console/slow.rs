@@ -47,6 +47,14 @@ struct Waiting<'a> {
     api: Option<ApiKey>,
 }
 
+/// The parameters that select requests by what they were. A name that the viewer may not see matches nothing.
+struct Filter<'a> {
+    query: &'a Query,
+    topic: Option<&'a str>,
+    client_id: Option<&'a str>,
+    api: Option<ApiKey>,
+}
+
 pub fn list(recorder: &Recorder, query: &Query, facts: &Facts, now_ms: i64) -> Result<SlowRequests, Failure> {
     let call = &query.call;
     let seconds = call.parsed::<u32>("seconds")?.map(|seconds| now_ms - 1000 * i64::from(seconds));
@@ -58,7 +66,9 @@ pub fn list(recorder: &Recorder, query: &Query, facts: &Facts, now_ms: i64) -> R
         return Err(Failure::invalid(format!("\"{name:.100}\" is not a cause. The causes are {known}.")));
     }
     let until_ms = call.parsed("until")?.unwrap_or(i64::MAX);
-    let (slow, pending) = recorder.slow(since_ms, until_ms);
+    let filter = Filter::of(query)?;
+    let (mut slow, mut pending) = recorder.slow(since_ms, until_ms);
+    filter.iter().for_each(|filter| filter.apply(&mut slow, &mut pending));
     let is_wanted = |cause: &str| only.is_none_or(|only| only == cause);
     let summaries: Vec<Summary> = summaries(&slow, None).filter(|it| is_wanted(it.cause)).collect();
     let causes = summaries.iter().map(|it| CauseSummary {
@@ -86,6 +96,7 @@ pub fn list(recorder: &Recorder, query: &Query, facts: &Facts, now_ms: i64) -> R
         waiting_count: if only.is_some() { waiting.len() } else { pending.count },
         silent: silent.collect(),
         stuck: watchdog.map(|it| stuck(&it, &facts.log_dirs)).unwrap_or_default(),
+        is_filtered: filter.map(|_| true),
     })
 }
 
@@ -150,6 +161,45 @@ fn summaries<'a>(slow: &'a Slow, pending: Option<&'a Pending>) -> impl Iterator<
         waiting.sort_by_key(|it| Reverse(it.delay));
         (count > 0 || !waiting.is_empty()).then_some(Summary { cause, count, worst, waiting })
     })
+}
+
+impl<'a> Filter<'a> {
+    /// `None` without any of its parameters.
+    fn of(query: &'a Query) -> Result<Option<Self>, Failure> {
+        let [topic, client_id, api] = ["topic", "client", "api"].map(|name| query.call.param(name));
+        let unknown =
+            |name| Failure::invalid(format!("\"{name:.100}\" is not an API, such as Produce or Fetch."));
+        let api = api.map(|name| api_named(name).ok_or_else(|| unknown(name))).transpose()?;
+        Ok((topic.is_some() || client_id.is_some() || api.is_some()).then_some(Self {
+            query,
+            topic,
+            client_id,
+            api,
+        }))
+    }
+
+    /// Nothing is known of a request that was only counted, so the counts become those of the matches.
+    fn apply(&self, slow: &mut Slow, pending: &mut Pending) {
+        slow.worst.retain(|request| self.matches(request));
+        slow.counts.fill(0);
+        slow.worst.iter().for_each(|request| slow.counts[request.cause.index()] += 1);
+        pending.requests.retain(|request| self.matches(request));
+        pending.count = pending.requests.len();
+    }
+
+    fn matches(&self, request: &SlowRequest) -> bool {
+        let query = self.query;
+        let has_topic = |name| request.partition.as_ref().is_some_and(|(topic, _)| &**topic == name);
+        let has_id = |id| query.client_id(&request.client_id, Some(&request.principal)) == id;
+        self.api.is_none_or(|api| api == request.api)
+            && self.topic.is_none_or(|name| has_topic(name) && query.shows(name))
+            && self.client_id.is_none_or(|id| has_id(id) && query.shows_client(&request.principal))
+    }
+}
+
+/// The API of this name, in any case.
+pub fn api_named(name: &str) -> Option<ApiKey> {
+    ApiKey::all().iter().find(|api| api.name.eq_ignore_ascii_case(name)).map(|api| api.key)
 }
 
 impl Summary<'_> {
@@ -314,6 +364,28 @@ mod tests {
         assert_eq!(seen(json!({"topics": ["orders"]})), "orders");
         assert_eq!(seen(json!({"principal": "User:alice"})), "app alice 192.0.2.1");
         assert_eq!(seen(json!({"showsAllClients": true})), "app alice 192.0.2.1 loud 192.0.2.9");
+    }
+
+    #[test]
+    fn a_filter_matches_no_name_that_is_hidden_from_the_viewer() {
+        let count = |mut grants: Value, params: Value| {
+            grants["params"] = params;
+            let mut pay = request(1, 0, 900, Cause::Unknown);
+            pay.client_id = "producer-pay".into();
+            let mut slow = Slow { counts: [50; _], ..slow_of([pay.clone()]) };
+            let mut pending = Pending { requests: vec![pay], count: 50, silent: Vec::new() };
+            Filter::of(&Query::from_json(&grants)).unwrap().unwrap().apply(&mut slow, &mut pending);
+            assert_eq!([slow.counts.iter().sum::<u64>() as usize, pending.count], [slow.worst.len(); 2]);
+            slow.worst.len()
+        };
+        let admin = || json!({"topics": "all", "showsAllClients": true, "showsTransactionalIds": true});
+        assert_eq!(count(admin(), json!({"topic": "orders", "client": "producer-pay", "api": "produce"})), 1);
+        for params in [json!({"topic": "order"}), json!({"client": "pay"}), json!({"api": "Fetch"})] {
+            assert_eq!(count(admin(), params), 0);
+        }
+        assert_eq!(count(json!({"topics": ["other"]}), json!({"topic": "orders"})), 0);
+        assert_eq!(count(json!({"showsTransactionalIds": true}), json!({"client": "producer-pay"})), 0);
+        assert_eq!(count(json!({"showsAllClients": true}), json!({"client": "producer-pay"})), 0);
     }
 
     #[test]

@@ -10,6 +10,7 @@ use crate::args::{Exit, Reader};
 use crate::output;
 use console::api::{latency, to_json};
 use nodes::Figures;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use report::{Clients, Coverage, SlowRequests};
 
 macro_rules! connection_help {
@@ -39,6 +40,9 @@ Requests that are still waiting come first. docs/slow-requests.md has the remedy
 Options:
   --last PERIOD                 Such as 10m or 2h, extended to the start of a minute. Default: 24h
   --cause CAUSE                 Only disk, follower, busy-shard, host, quota, client, coordinator, remote-store, network or unknown
+  --topic TOPIC                 Only requests that waited last for a partition of this topic
+  --client ID                   Only requests with this client id
+  --api API                     Only requests of this API, such as Produce or Fetch
   --limit N                     The most requests to list, up to 1000. Default: 20, or 1000 with --json
 ",
     connection_help!()
@@ -86,6 +90,9 @@ pub struct Options {
     certificate: Option<String>,
     last_s: Option<u32>,
     cause: Option<&'static str>,
+    topic: Option<String>,
+    client_id: Option<String>,
+    api: Option<&'static str>,
     sort: Sort,
     limit: Option<usize>,
     is_json: bool,
@@ -102,6 +109,17 @@ impl Subject {
 }
 
 impl Options {
+    /// The filters by what a request was, under the names of the route's parameters.
+    fn filters(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        let all =
+            [("api", self.api), ("topic", self.topic.as_deref()), ("client", self.client_id.as_deref())];
+        all.into_iter().filter_map(|(name, value)| Some((name, value?)))
+    }
+
+    fn has_filters(&self) -> bool {
+        self.filters().next().is_some()
+    }
+
     fn limit_or(&self, default: usize) -> usize {
         self.limit.unwrap_or(if self.is_json { LIMIT_MAX } else { default })
     }
@@ -135,6 +153,13 @@ pub fn parse(subject: Subject, words: &[String]) -> Result<Options, Exit> {
                 options.cause =
                     Some(cause.ok_or_else(|| args.invalid(&format!("must be one of {}", known.join(", "))))?);
             }
+            ("--topic", Subject::SlowRequests) => options.topic = Some(args.value()?),
+            ("--client", Subject::SlowRequests) => options.client_id = Some(args.value()?),
+            ("--api", Subject::SlowRequests) => {
+                let api = crate::admin::api_named(&args.value()?);
+                options.api =
+                    Some(api.ok_or_else(|| args.invalid("must be an API such as Produce or Fetch"))?.name());
+            }
             ("--sort", Subject::Clients) => {
                 options.sort = match &*args.value()? {
                     "bytes" => Sort::Bytes,
@@ -160,6 +185,9 @@ pub fn run(options: &Options) -> u8 {
     let mut route = format!("node/{name}?limit={LIMIT_MAX}");
     route.extend(options.last_s.map(|seconds| format!("&seconds={seconds}")));
     route.extend(options.cause.map(|cause| format!("&cause={cause}")));
+    for (name, value) in options.filters() {
+        route += &format!("&{name}={}", utf8_percent_encode(value, NON_ALPHANUMERIC));
+    }
     route += match options.sort {
         Sort::Bytes => "",
         Sort::Requests => "&sort=requests",
@@ -185,7 +213,11 @@ pub fn run(options: &Options) -> u8 {
 }
 
 /// The text to print, and the nodes that it covers.
-fn slow_requests(figures: Figures<latency::SlowRequests>, options: &Options) -> (String, Coverage) {
+fn slow_requests(mut figures: Figures<latency::SlowRequests>, options: &Options) -> (String, Coverage) {
+    if options.has_filters() {
+        let unfiltered = figures.seen.extract_if(.., |_, node| node.is_filtered.is_none());
+        figures.unseen.extend(unfiltered.map(|(id, _)| (id, session::EARLIER_RELEASE.to_owned())));
+    }
     let report = SlowRequests::new(figures, options);
     let text = if options.is_json {
         format!("{:#}\n", to_json(&report))
@@ -234,6 +266,7 @@ mod tests {
             ("--last 99999999d", "--last must be a period"),
             ("--limit 0", "from 1 to 1000"),
             ("--cause dsik", "must be one of disk"),
+            ("--api prodcue", "must be an API such as"),
             ("--sort bytes", "unexpected argument '--sort'"),
             ("--url", "--url needs a value"),
             ("--url a --bootstrap-server b", "exclude each other"),
@@ -254,6 +287,15 @@ mod tests {
             let (text, _) = clients(figures(nodes), &read(Subject::Clients, line).unwrap());
             expect_file![format!("snapshots/clients.{extension}")].assert_eq(&text);
         }
+    }
+
+    #[test]
+    fn a_node_that_ignores_a_filter_is_not_seen() {
+        let options = read(Subject::SlowRequests, "--topic orders --api produce").unwrap();
+        let nodes = json!({"1": {"isFiltered": true}, "2": {"count": 1, "requests": [{"topic": "other"}]}});
+        let (text, coverage) = slow_requests(figures(nodes), &options);
+        assert_eq!(text, "No kept slow requests with --api Produce --topic orders on node 1.\n");
+        assert_eq!((coverage.unseen[0].node_id, &*coverage.unseen[0].reason), (2, session::EARLIER_RELEASE));
     }
 
     #[test]

@@ -24,7 +24,7 @@ use tls::http::{Client, Response};
 
 /// `NAME:PASSWORD` of a user in `corelog.admin.users`.
 const ADMIN_USER: &str = "CORELOG_ADMIN_USER";
-const EARLIER_RELEASE: &str = "it runs an earlier release of Corelog, which lacks this feature";
+pub const EARLIER_RELEASE: &str = "it runs an earlier release of Corelog, which lacks this feature";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 const TIMEOUT: Duration = Duration::from_secs(30);
 const RESPONSE_SIZE_MAX: usize = 256 << 20;

@@ -74,6 +74,8 @@ const NONE: &str = "-";
 
 pub fn slow_requests(report: &SlowRequests, options: &Options) -> String {
     let nodes = nodes(&report.coverage);
+    // Of the requests that a node has only counted, it cannot tell which match.
+    let kept = if options.has_filters() { "kept " } else { "" };
     let mut parts = vec![stalls(report)];
     if report.waiting_count > 0 {
         let footer =
@@ -81,15 +83,24 @@ pub fn slow_requests(report: &SlowRequests, options: &Options) -> String {
         parts.push(format!("{}\n{footer}.\n", table(&WAITING, &report.waiting)));
     }
     if report.count > 0 {
-        let footer = format!("{} of {} slow requests on {nodes}", report.requests.len(), report.count);
+        let footer = format!("{} of {} {kept}slow requests on {nodes}", report.requests.len(), report.count);
         parts.push(table(&CAUSES, &report.causes));
         parts.push(format!("{}\n{footer}.\n", table(&REQUESTS, &report.requests)));
     }
     parts.retain(|part| !part.is_empty());
     if parts.is_empty() {
         let cause = options.cause.map_or_default(|it| format!(" with the cause {it}"));
+        let filters =
+            String::from_iter(options.filters().map(|(name, value)| format!(" --{name} {}", visible(value))));
+        let with = if filters.is_empty() {
+            ""
+        } else if cause.is_empty() {
+            " with"
+        } else {
+            " and"
+        };
         let period = if options.last_s.is_some() { " in this period" } else { "" };
-        return format!("No slow requests{cause} on {nodes}{period}.\n");
+        return format!("No {kept}slow requests{cause}{with}{filters} on {nodes}{period}.\n");
     }
     parts.join("\n")
 }

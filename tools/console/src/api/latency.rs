@@ -12,6 +12,12 @@ pub struct SlowRequestsQuery {
     pub until: Option<i64>,
     pub seconds: Option<u32>,
     pub cause: Option<String>,
+    /// This and the next two match whole names, among the requests that were kept and that the user may see.
+    pub topic: Option<String>,
+    /// A client id.
+    pub client: Option<String>,
+    /// Such as `Produce`, in any case.
+    pub api: Option<String>,
     /// 100 by default, and at most 1000.
     pub limit: Option<usize>,
 }
@@ -34,6 +40,11 @@ pub struct SlowRequests {
     pub silent: Vec<SilentCore>,
     /// The log dirs and shards that the watchdog has found stuck.
     pub stuck: Vec<Stuck>,
+    /// Set if `topic`, `client` or `api` was applied, which an earlier release ignores. The counts are then
+    /// of the requests that were kept.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(optional))]
+    pub is_filtered: Option<bool>,
 }
 
 #[derive(Default, Serialize, Deserialize)]

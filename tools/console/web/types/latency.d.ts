@@ -98,6 +98,8 @@ export type SlowRequests = {
   silent: Array<SilentCore>,
   /** The log dirs and shards that the watchdog has found stuck. */
   stuck: Array<Stuck>,
+  /** Set if `topic`, `client` or `api` was applied, which an earlier release ignores. The counts are then of the requests that were kept. */
+  isFiltered?: boolean,
 };
 
 /** The period is extended to whole minutes. Without one, it is the last day. `seconds` stands for `since`. */
@@ -106,6 +108,12 @@ export type SlowRequestsQuery = {
   until?: number,
   seconds?: number,
   cause?: string,
+  /** This and the next two match whole names, among the requests that were kept and that the user may see. */
+  topic?: string,
+  /** A client id. */
+  client?: string,
+  /** Such as `Produce`, in any case. */
+  api?: string,
   /** 100 by default, and at most 1000. */
   limit?: number,
 };

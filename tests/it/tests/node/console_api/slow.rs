@@ -98,6 +98,30 @@ fn a_throttled_client_with_a_hostile_id_is_in_the_commands_and_the_metrics_but_n
 }
 
 #[test]
+fn slow_requests_are_filtered_by_topic_client_and_api_before_the_limit() {
+    let (node, api) = start(&[]);
+    node.tool(&format!("configs --alter --client-defaults {QUOTA}"));
+    let clients = [("orders", "a&b=c"), ("logs", "loader")];
+    for (topic, id) in clients {
+        create(&node, topic, 1);
+        exceed_quota(&node, Connection::connect(node.address(), id, TIMEOUT).unwrap(), topic, &api);
+    }
+    api.until("node/slow-requests", &[("cause", "quota")], |it| it["requests"][1].is_object());
+    let found = |filters: &str| {
+        let slow = json(&format!("slow-requests --url {} --cause quota --limit 1 {filters}", api.address));
+        format!("{} {}", slow["count"], table(&slow["requests"], "topic clientId").concat())
+    };
+    for (topic, id) in clients {
+        assert_eq!(found(&format!("--topic {topic}")), format!("1 {topic} {id}"));
+        assert_eq!(found(&format!("--client {id} --api produce")), format!("1 {topic} {id}"));
+        let query = [("cause", "quota"), ("limit", "1"), ("topic", topic)];
+        assert_eq!(api.get("node/slow-requests", &query).unwrap()["requests"][0]["clientId"], id);
+    }
+    assert_eq!([found("--api Fetch"), found("--topic logs --client a&b=c")], ["0 ", "0 "]);
+    assert_eq!(code(api.get("node/slow-requests", &[("api", "Prodcue")])), "invalid");
+}
+
+#[test]
 fn a_client_that_never_reads_is_waiting_and_slow_while_it_is_connected() {
     let (node, api) = start(&[]);
     create(&node, "t", 1);
