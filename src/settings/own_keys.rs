@@ -40,7 +40,7 @@ pub const OWN_KEYS: &[(&str, &str, &str)] = &[
     (web::REMOTE, "`false`", "Whether the console serves other hosts and proxies, not only `127.0.0.1` and `::1`"),
     (web::HOSTS, "None", "Host names under which the console is served, beside `localhost`, IP addresses and the node's own"),
     (web::LISTENER, "One with SASL, if there is one", "The broker listener through which the console reaches the cluster"),
-    (console_view::PEERS, "None", "`ID@URL,...`: the admin or metrics listeners of the nodes whose figures the console shows"),
+    (console_view::PEERS, "None", "`ID@URL,...`: the admin or metrics listeners of the nodes whose figures the console shows. Other brokers find a new one by its own entry"),
     (console_view::SECRET, "None", "The secret with which nodes request each other's figures; without it none are served"),
     (console_view::LAG_INTERVAL, "`15000`", "How often a broker records its groups' lag for the console; 0 turns it off"),
     ("corelog.console.schema.registry.url", "None", "The URLs of the schema registry with which the console decodes records"),

@@ -60,12 +60,25 @@ impl Config {
 
     /// Whether the secret is sent to another host without TLS.
     pub fn exposes_secret(&self) -> bool {
-        let is_local = |host: &str| {
-            host == "localhost"
-                || host.trim_matches(['[', ']']).parse().is_ok_and(|it: IpAddr| it.is_loopback())
-        };
-        self.peers.values().any(|url| url.scheme_str() == Some("http") && !url.host().is_some_and(is_local))
+        self.peers.values().any(exposes_secret)
     }
+}
+
+/// Whether a request to this URL leaves the host without TLS.
+pub fn exposes_secret(url: &Uri) -> bool {
+    url.scheme_str() == Some("http") && !url.host().is_some_and(is_loopback)
+}
+
+pub fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.trim_matches(['[', ']']).parse().is_ok_and(|it: IpAddr| it.is_loopback())
+}
+
+/// A node's URL in a value of [`PEERS`].
+pub fn url_in(list: &str, node_id: i32) -> Option<Uri> {
+    list.split(',')
+        .filter_map(|entry| parse_peer(entry.trim()))
+        .find(|(id, _)| *id == node_id)
+        .map(|(_, url)| url)
 }
 
 fn parse_peer(entry: &str) -> Option<(i32, Uri)> {

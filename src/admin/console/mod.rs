@@ -11,6 +11,7 @@ mod certificate;
 mod clients;
 pub mod config;
 mod day;
+mod discovery;
 mod figures;
 mod latest;
 mod links;

@@ -48,7 +48,7 @@ impl console::Node for Nodes {
                 let read = Problems::deserialize(&figures).map(|it| it.problems);
                 read.map_err(|error| format!("Its response cannot be read: {error}."))
             };
-            for id in peers.ids() {
+            for id in peers.ids(&self.observer) {
                 let outcome = peers.get(id, &body);
                 nodes.push((id, outcome.map(|it| it.and_then(problems_of).map_err(Failure::unavailable))));
             }
@@ -86,7 +86,8 @@ impl Nodes {
     }
 
     fn combine(&self, query: &Query, only: Option<i32>) -> Result<Value, Failure> {
-        let ids: BTreeSet<i32> = self.peers.iter().flat_map(Peers::ids).chain([self.own_id]).collect();
+        let ids: BTreeSet<i32> =
+            self.peers.iter().flat_map(|it| it.ids(&self.observer)).chain([self.own_id]).collect();
         let body = query.to_json().to_string().into();
         let mut nodes = Vec::new();
         for &id in ids.iter().filter(|id| only.is_none_or(|only| only == **id)) {

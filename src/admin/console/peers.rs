@@ -1,13 +1,19 @@
-//! Requests figures from the nodes in `corelog.console.peers`, and caches their responses.
+//! Requests figures from the nodes in `corelog.console.peers` and from those that `discovery.rs` finds, and
+//! caches their responses.
 //!
 //! Invariants:
-//! - a caller never waits for a peer: it gets the last response, and a thread requests the next;
+//! - a caller never waits for a peer's figures: it gets the last response, and a thread requests the next;
 //! - the cache key is the whole query with its grants, so only viewers with equal grants share a response;
-//! - only configured addresses are contacted.
+//! - only addresses from a node's config file are contacted.
 
 use super::config::{Config, SECRET};
+use super::discovery::Discovery;
+use super::latest::Latest;
+use crate::view::inter_broker::InterBroker;
 use console::api::session::ErrorResponse;
+use hyper::Uri;
 use serde_json::Value;
+use shards::Observer;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -19,6 +25,8 @@ pub const TIMEOUT: Duration = Duration::from_secs(4);
 /// Just below the page's shortest polling interval.
 const REFRESH_AGE: Duration = Duration::from_millis(800);
 const AGE_MAX: Duration = Duration::from_secs(15);
+/// For the URL of a new broker. A later call gets one that takes longer.
+const DISCOVERY_WAIT_MAX: Duration = Duration::from_millis(500);
 /// This bound and the next are per peer.
 const IN_FLIGHT_COUNT_MAX: usize = 6;
 const ENTRIES_COUNT_MAX: usize = 32;
@@ -31,7 +39,12 @@ pub type Outcome = Result<Value, String>;
 pub type Trust = Box<dyn Fn() -> String + Send + Sync>;
 
 pub struct Peers {
-    by_id: BTreeMap<i32, Arc<Peer>>,
+    cluster_id: Arc<str>,
+    listed: BTreeMap<i32, Arc<Peer>>,
+    found: Arc<Mutex<BTreeMap<i32, Arc<Peer>>>>,
+    /// `None` without the secret.
+    discovery: Option<Arc<Mutex<Discovery>>>,
+    discovered: Latest<()>,
     transport: Arc<Transport>,
 }
 
@@ -59,23 +72,48 @@ struct Transport {
 
 impl Peers {
     pub fn new(config: &Config, cluster_id: &str, own_id: i32, trust: Trust) -> Self {
-        let peers = config.peers.iter().filter(|(id, _)| **id != own_id).map(|(&id, url)| {
-            let url = format!("{}{PATH}?{}", url.to_string().trim_end_matches('/'), target(cluster_id, id));
-            (id, Arc::new(Peer { url, cache: Mutex::default() }))
-        });
+        let listed = config.peers.iter().filter(|(id, _)| **id != own_id);
+        let listed = listed.map(|(&id, url)| (id, Arc::new(Peer::new(cluster_id, id, url))));
         let authorization =
             config.authorization.iter().map(|it| String::from_utf8_lossy(it.expose())).collect();
         let transport = Arc::new(Transport { authorization, trust, client: Mutex::default() });
-        Self { by_id: peers.collect(), transport }
+        Self {
+            cluster_id: cluster_id.into(),
+            listed: listed.collect(),
+            found: Arc::default(),
+            discovery: config
+                .authorization
+                .as_ref()
+                .map(|_| Arc::new(Mutex::new(Discovery::new(config, own_id)))),
+            discovered: Latest::new(),
+            transport,
+        }
     }
 
-    pub fn ids(&self) -> impl Iterator<Item = i32> {
-        self.by_id.keys().copied()
+    /// Looks for brokers that have joined or left, and returns the ids of all peers. It may block briefly.
+    pub fn ids(&self, observer: &Observer) -> Vec<i32> {
+        if let Some(discovery) = self.discovery.clone() {
+            let observer = observer.clone();
+            let cluster_id = Arc::clone(&self.cluster_id);
+            let found = Arc::clone(&self.found);
+            self.discovered.get(DISCOVERY_WAIT_MAX, move || {
+                let Some(cluster) = InterBroker::read(&observer) else { return };
+                let urls = lock(&discovery).refresh(&cluster);
+                let mut found = lock(&found);
+                let mut before = std::mem::take(&mut *found);
+                for (id, url) in urls {
+                    let peer = Peer::new(&cluster_id, id, &url);
+                    let same = before.remove(&id).filter(|it| it.url == peer.url);
+                    found.insert(id, same.unwrap_or_else(|| Arc::new(peer)));
+                }
+            });
+        }
+        self.listed.keys().chain(lock(&self.found).keys()).copied().collect()
     }
 
     /// `None` while the first response to this query is pending.
     pub fn get(&self, id: i32, query: &Arc<str>) -> Option<Outcome> {
-        let peer = self.by_id.get(&id)?;
+        let peer = &self.listed.get(&id).cloned().or_else(|| lock(&self.found).get(&id).cloned())?;
         let mut cache = lock(&peer.cache);
         if cache.begin(Instant::now(), query) {
             let peer = Arc::clone(peer);
@@ -93,9 +131,16 @@ impl Peers {
     }
 
     pub fn release(&self) {
-        for peer in self.by_id.values() {
+        for peer in self.listed.values().chain(lock(&self.found).values()) {
             lock(&peer.cache).0.retain(|_, entry| entry.is_in_flight);
         }
+    }
+}
+
+impl Peer {
+    fn new(cluster_id: &str, id: i32, url: &Uri) -> Self {
+        let url = format!("{}{PATH}?{}", url.to_string().trim_end_matches('/'), target(cluster_id, id));
+        Self { url, cache: Mutex::default() }
     }
 }
 

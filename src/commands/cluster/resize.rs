@@ -7,7 +7,7 @@
 
 use super::local::{FILE, PORTS_PER_NODE, START_REQUEST, check_port, escaped, folder_id, load, node_folder};
 use super::secure::write_private;
-use crate::admin::console_view::PEERS;
+use crate::admin::console_view::{PEERS, url_in};
 use crate::admin::listener::ADMIN;
 use crate::format::log_dirs::LogDirs;
 use crate::format::{FormatArgs, Plan};
@@ -118,6 +118,11 @@ fn broker_properties(first: &Settings, index: u16, id: i32, folder: &Path) -> Re
     let mut props = properties::into_props(first.entries.clone());
     props.retain(|key, _| !NODE_KEYS.contains(&key.as_str()));
     props.extend(own.map(|(key, value)| (key.to_owned(), value)));
+    // The consoles of the running nodes find the new one by its own entry.
+    let has_tls = props.get(ADMIN.tls).is_some_and(|name| !name.trim().is_empty());
+    if let Some(peers) = props.get_mut(PEERS).filter(|it| !it.trim().is_empty() && url_in(it, id).is_none()) {
+        *peers += &format!(",{id}@{}://127.0.0.1:{admin_port}", if has_tls { "https" } else { "http" });
+    }
     Ok(props)
 }
 

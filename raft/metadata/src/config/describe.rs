@@ -263,8 +263,9 @@ fn broker_entry(file: &StaticConfig, layers: &Layers, name: &str, value: Option<
     let kind = keys::broker_key(name).map(|key| key.kind).or(is_allowlist.then_some(Kind::List));
     let is_threshold = name == super::slow_requests::KEY;
     let kind = kind.or(is_threshold.then_some(Kind::Long));
-    // `corelog slow-requests` and `corelog clients` find a broker's web console by these two.
-    let is_admin = matches!(name, "corelog.admin.listener" | "corelog.admin.tls");
+    // `corelog slow-requests` and `corelog clients` find a broker's web console by the first two, and other
+    // consoles by the third.
+    let is_admin = matches!(name, "corelog.admin.listener" | "corelog.admin.tls" | "corelog.console.peers");
     let kind = kind.or(is_admin.then_some(Kind::String));
     let is_sensitive = is_sensitive(kind);
     let synonyms = broker_synonyms(file, layers, name, is_sensitive);

@@ -99,6 +99,23 @@ fn twenty_clusters_start_at_once_and_each_stops_alone() {
 }
 
 #[test]
+fn a_console_finds_an_added_broker_without_a_restart() {
+    let job = Job::new();
+    let first = job.start("-n 1")[0];
+    let seen_by = |broker: SocketAddr| {
+        let printed = corelog(&format!("clients --json --url 127.0.0.1:{}", broker.port() + 2)).ok()?;
+        Some(serde_json::from_str::<serde_json::Value>(&printed).ok()?["nodes"].to_string())
+    };
+    wait_until("the console serves", || seen_by(first).as_deref() == Some("[1]"));
+    let pids = job.pids("/c/node-1");
+    for broker in job.start("-n 2") {
+        wait_until("the console has both nodes", || seen_by(broker).as_deref() == Some("[1,2]"));
+    }
+    assert_eq!(job.pids("/c/node-1"), pids);
+    job.stop();
+}
+
+#[test]
 fn a_daemon_cluster_grows_and_keeps_its_ports_across_a_stop_and_a_kill() {
     let job = Job::new();
     let first = job.start("-n 1");

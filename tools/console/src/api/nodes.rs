@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub struct Nodes<Figures> {
-    /// The node that serves the page, and those in its `corelog.console.peers`.
+    /// The node that serves the page, those in its `corelog.console.peers`, and brokers that list themselves.
     pub ids: Vec<i32>,
     /// The brokers that are up and not in `ids`.
     pub unlisted: Vec<i32>,

@@ -9,7 +9,7 @@ export type NodeResult<Figures> = {
 };
 
 export type Nodes<Figures> = {
-  /** The node that serves the page, and those in its `corelog.console.peers`. */
+  /** The node that serves the page, those in its `corelog.console.peers`, and brokers that list themselves. */
   ids: Array<number>,
   /** The brokers that are up and not in `ids`. */
   unlisted: Array<number>,
