@@ -60,6 +60,22 @@ test("the overview names another node's slow follower, and a spike leads to its 
   assert.deepEqual([nodes, causes[0].nodeId], [[1, 2, 3], 2]);
 });
 
+test("the overview has the share of all nodes' produces within the budget", async (tab) => {
+  const overview = async () => (await tab.page.request.get(`${tab.url}api/overview`)).json();
+  await send();
+  await eventually(async () => {
+    // Node 2 has served all produces, and the console is that of node 1.
+    const { budgetMs, count, missingBrokers } = (await overview()).latencyBudget;
+    assert.deepEqual([budgetMs, count > 0, missingBrokers], [100, true, []]);
+  });
+  const latencyBudget = { budgetMs: 10, count: 1_000_000, lateCount: 1, missingBrokers: [3] };
+  const json = { ...(await overview()), latencyBudget };
+  await tab.page.route("**/api/overview*", (route) => route.fulfill({ json }));
+  await tab.go("overview");
+  await tab.see("Produces within 10 ms (partial)");
+  await tab.see("99.999%");
+});
+
 test("the clients page has a client of another node with its quota", async (tab) => {
   await tab.go("clients?sort=quota&search=onerror");
   await eventually(async () => {

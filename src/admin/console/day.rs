@@ -1,5 +1,5 @@
-//! The last day of a node: for each minute a sample for the plots, the count of slow requests by cause, and
-//! the worst of them. A thread records it whether or not a console is open.
+//! The last day of a node: for each minute a sample for the plots, the counts of Produces and of slow
+//! requests by cause, and the worst of those. A thread records it whether or not a console is open.
 //!
 //! Invariants:
 //! - at most `MINUTES_COUNT_MAX` minutes are kept, each with `REQUESTS_COUNT_MAX` requests, or with
@@ -12,7 +12,9 @@ use crate::log;
 use crate::os::wall_clock;
 use crate::view::{Lifecycle, State};
 use console::api::node::{Minute, Point};
+use console::api::problems::Produces;
 use console::call::Failure;
+use protocol::ApiKey;
 use shards::report::{Cause, Report, ReportRequest, SlowRequest, WatchdogReport};
 use shards::{Observer, Pending};
 use std::cmp::Reverse;
@@ -49,16 +51,20 @@ pub struct Slow {
     pub counts: Counts,
     /// Slowest first.
     pub worst: Vec<Arc<SlowRequest>>,
+    /// `None` if they are unknown.
+    pub produces: Option<Produces>,
 }
 
 #[derive(Default)]
 struct Day {
     /// Oldest first.
     samples: VecDeque<Point>,
-    /// By minutes since 1970; only those with a slow request.
+    /// By minutes since 1970; only those with a slow request or a Produce.
     minutes: BTreeMap<i64, Slow>,
     /// By core.
     cursors: BTreeMap<usize, Cursor>,
+    /// `corelog.slow.request.ms` at the last reading.
+    budget_ms: i64,
 }
 
 /// How far a core's slow requests have been read.
@@ -66,6 +72,7 @@ struct Day {
 struct Cursor {
     number: u64,
     counts: Counts,
+    produces: Produces,
     read_at_ms: Option<i64>,
 }
 
@@ -90,11 +97,17 @@ impl Recorder {
         // The history matters most while a core does not respond, so that is no error.
         let is_responding = |core: &usize| pending.silent.iter().all(|it| it.core != *core);
         let late = pending.silent.iter().filter(|it| it.blocked_for.is_none()).map(|it| it.core);
+        let shards_count = self.observer.cores_count() - 1;
+        let mut read_shards_count = 0;
         for core in (0..self.observer.cores_count()).filter(is_responding).chain(late) {
-            let _ = self.read(core, || REFRESH_TIMEOUT.saturating_sub(began_at.elapsed()));
+            let read = self.read(core, || REFRESH_TIMEOUT.saturating_sub(began_at.elapsed()));
+            read_shards_count += usize::from(read.is_ok() && core < shards_count);
         }
         let is_current = minute_of(until_ms) >= minute_of(wall_clock().0);
-        (self.day().slow(since_ms, until_ms), if is_current { pending } else { Pending::default() })
+        let mut slow = self.day().slow(since_ms, until_ms);
+        // A shard that does not respond is the likeliest to have late Produces.
+        slow.produces.take_if(|_| read_shards_count < shards_count);
+        (slow, if is_current { pending } else { Pending::default() })
     }
 
     /// What the watchdog has found stuck. It may block.
@@ -159,7 +172,19 @@ impl Recorder {
             requests.extend(slice);
         }
         let Report::Core(report) = query(ReportRequest::Core)? else { return Err(silent(core)) };
-        self.day().add(wall_clock().0, core, report.latency.slow, requests);
+        let now_ms = wall_clock().0;
+        let mut day = self.day();
+        if core < self.observer.cores_count() - 1 {
+            let delays =
+                report.apis.iter().find(|(key, _)| *key == ApiKey::Produce).map(|(_, api)| &api.delays);
+            let totals = Produces {
+                budget_ms: report.slow_request_ms,
+                count: delays.map_or(0, |it| it.count()),
+                late_count: delays.map_or(0, |it| it.late_count),
+            };
+            day.add_produces(now_ms, core, totals);
+        }
+        day.add(now_ms, core, report.latency.slow, requests);
         Ok(())
     }
 
@@ -174,6 +199,19 @@ impl Day {
         self.samples.retain(|earlier| earlier.time < sample.time);
         self.samples.drain(..(self.samples.len() + 1).saturating_sub(MINUTES_COUNT_MAX));
         self.samples.push_back(sample);
+    }
+
+    /// Takes a shard's totals, before [`Self::add`] takes the rest of the same reading.
+    fn add_produces(&mut self, now_ms: i64, shard: usize, totals: Produces) {
+        self.budget_ms = totals.budget_ms;
+        let cursor = self.cursors.entry(shard).or_default();
+        if totals.count > cursor.produces.count {
+            let minute = self.minutes.entry(minute_of(cursor.read_at_ms.unwrap_or(now_ms))).or_default();
+            let sum = minute.produces.get_or_insert_default();
+            sum.count += totals.count - cursor.produces.count;
+            sum.late_count += totals.late_count.saturating_sub(cursor.produces.late_count);
+            cursor.produces = totals;
+        }
     }
 
     /// `counts` are the core's totals. Two threads may add the same reading, and it counts once.
@@ -205,11 +243,15 @@ impl Day {
 
     fn slow(&self, since_ms: i64, until_ms: i64) -> Slow {
         let mut all = Slow::default();
+        let mut produces = Produces { budget_ms: self.budget_ms, ..Produces::default() };
         let wanted = minute_of(since_ms)..=minute_of(until_ms);
         for (_, minute) in self.minutes.iter().filter(|(minute, _)| wanted.contains(minute)) {
             all.counts.iter_mut().zip(minute.counts).for_each(|(sum, count)| *sum += count);
             all.worst.extend(minute.worst.iter().cloned());
+            produces.count += minute.produces.map_or(0, |it| it.count);
+            produces.late_count += minute.produces.map_or(0, |it| it.late_count);
         }
+        all.produces = Some(produces);
         all.worst.sort_by_key(|request| Reverse(request.delay));
         all
     }
@@ -248,7 +290,7 @@ fn minute_of(time_ms: i64) -> i64 {
 #[cfg(test)]
 pub mod tests {
     use super::*;
-    use protocol::{ApiKey, Timestamp};
+    use protocol::Timestamp;
     use shards::report::Times;
 
     pub fn request(number: u64, ended_at_ms: i64, delay_ms: u64, cause: Cause) -> SlowRequest {
@@ -306,6 +348,20 @@ pub mod tests {
         let mut slow = Slow { worst: many.chain(others).map(Arc::new).collect(), ..Slow::default() };
         slow.truncate(5);
         assert_eq!(Vec::from_iter(slow.worst.iter().map(|it| it.number)), [199, 1, 2, 3, 198]);
+    }
+
+    #[test]
+    fn produces_are_summed_over_the_shards_for_a_period_and_a_reading_counts_once() {
+        let mut day = Day::default();
+        let produces = |count, late_count| Produces { budget_ms: 10, count, late_count };
+        let readings =
+            [(0, 0, 50, 9), (5, 0, 50, 9), (5, 0, 80, 10), (5, 0, 70, 9), (5, 0, 80, 10), (6, 1, 7, 2)];
+        for (minute, shard, count, late_count) in readings {
+            day.add_produces(minute * MINUTE_MS, shard, produces(count, late_count));
+            day.add(minute * MINUTE_MS, shard, unknown(0), Vec::new());
+        }
+        assert_eq!(day.slow(0, i64::MAX).produces, Some(produces(87, 12)));
+        assert_eq!(day.slow(MINUTE_MS, i64::MAX).produces, Some(produces(37, 3)));
     }
 
     #[test]

@@ -83,11 +83,10 @@ impl Figures {
     pub fn read(&self, query: &Query) -> Result<Value, Failure> {
         self.maybe_start_lag_history();
         let call = &query.call;
-        let problems = || Ok(Problems { problems: self.problems(query)? });
         let slow_requests = || slow::list(&self.day, query, &self.facts, wall_clock().0);
         routes::NODE_OVERVIEW
             .serve(call, || self.overview(call))
-            .or_else(|| routes::NODE_PROBLEMS.serve(call, problems))
+            .or_else(|| routes::NODE_PROBLEMS.serve(call, || self.problems(query)))
             .or_else(|| routes::NODE_HISTORY.serve(call, || self.history(call)))
             .or_else(|| routes::NODE_SLOW_REQUESTS.serve(call, slow_requests))
             .or_else(|| routes::NODE_CLIENTS.serve(call, || self.clients(query)))
@@ -106,7 +105,7 @@ impl Figures {
         }
     }
 
-    pub fn problems(&self, query: &Query) -> Result<Vec<Problem>, Failure> {
+    pub fn problems(&self, query: &Query) -> Result<Problems, Failure> {
         let began_at = Instant::now();
         let now_ms = wall_clock().0;
         let node_id = self.facts.node_id;
@@ -114,9 +113,11 @@ impl Figures {
         let p99 = |Sample { point, .. }: &Sample| point.produce.p99.filter(|_| point.time > since_ms);
         let p99_ms = self.samples().iter().filter_map(p99).fold(0.0, f64::max);
         let (slow, pending) = self.day.slow(since_ms, i64::MAX);
+        let produces = slow.produces;
         let slow =
             console::merge_slow_problems(slow::problems(&slow, &pending, p99_ms, query, node_id, now_ms));
-        combine(self.alerts(PROBLEMS_TIMEOUT.saturating_sub(began_at.elapsed())), slow, node_id)
+        let alerts = self.alerts(PROBLEMS_TIMEOUT.saturating_sub(began_at.elapsed()));
+        Ok(Problems { problems: combine(alerts, slow, node_id)?, produces })
     }
 
     pub fn release(&self) {

@@ -45,7 +45,7 @@ impl console::Node for Nodes {
         if let Some(peers) = &self.peers {
             let body = query.to_json().to_string().into();
             let problems_of = |figures: Value| {
-                let read = Problems::deserialize(&figures).map(|it| it.problems);
+                let read = Problems::deserialize(&figures);
                 read.map_err(|error| format!("Its response cannot be read: {error}."))
             };
             for id in peers.ids(&self.observer) {

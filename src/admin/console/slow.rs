@@ -19,8 +19,10 @@ use std::time::Duration;
 
 /// The period of a problem. It is that of the live plots, so that no spike in them is without its problem.
 pub const WINDOW_MINUTES: i64 = 10;
-/// More slow requests of one cause are a problem.
+/// More slow requests of one cause are a problem, unless they have ended on a node that keeps its budget.
 pub const PROBLEM_COUNT: u64 = 10;
+/// A node keeps its budget if at most this share of its Produces is late. The alert has the same.
+const LATE_SHARE_MAX: f64 = 0.005;
 /// One Produce that takes this long is a problem, and so is such a p99.
 const PROBLEM_DELAY: Duration = Duration::from_millis(500);
 const REQUESTS_COUNT_DEFAULT: usize = 100;
@@ -128,8 +130,11 @@ pub fn problems(
         (it.count > 0 && it.worst.is_empty()) || it.worst.iter().any(|it| it.api == ApiKey::Produce)
     };
     let is_p99_high = p99_ms >= ms(PROBLEM_DELAY) && !of_clients.iter().any(may_be_produce);
-    if !is_p99_high || shown.iter().any(Summary::is_problem) {
-        shown.retain(Summary::is_problem);
+    let keeps_budget = slow
+        .produces
+        .is_some_and(|it| it.count > 0 && it.late_count as f64 <= LATE_SHARE_MAX * it.count as f64);
+    if !is_p99_high || shown.iter().any(|it| it.is_problem(keeps_budget)) {
+        shown.retain(|it| it.is_problem(keeps_budget));
     } else if shown.is_empty() {
         let why = "No request reached corelog.slow.request.ms. Lower it to see the causes.".to_owned();
         return vec![problem(format!("Node {node_id} had a Produce p99 of {p99_ms:.0} ms"), why, None)];
@@ -203,11 +208,12 @@ pub fn api_named(name: &str) -> Option<ApiKey> {
 }
 
 impl Summary<'_> {
-    fn is_problem(&self) -> bool {
+    fn is_problem(&self, keeps_budget: bool) -> bool {
         let is_long = |api: Option<ApiKey>, delay| {
             api.is_none_or(|api| api == ApiKey::Produce) && delay >= PROBLEM_DELAY
         };
-        self.count + self.waiting.len() as u64 > PROBLEM_COUNT
+        let ended_count = if keeps_budget { 0 } else { self.count };
+        ended_count + self.waiting.len() as u64 > PROBLEM_COUNT
             || self.worst.iter().any(|it| is_long(Some(it.api), it.delay))
             || self.waiting.iter().any(|it| is_long(it.api, it.delay))
     }
@@ -333,6 +339,7 @@ fn ms(time: Duration) -> f64 {
 mod tests {
     use super::super::day::tests::request;
     use super::*;
+    use console::api::problems::Produces;
     use console::api::to_json;
     use protocol::BrokerId;
     use serde_json::{Value, json};
@@ -430,6 +437,17 @@ mod tests {
                 "Node 1 has slow requests: follower (broker 3) Requests are still waiting, one Produce for 900 ms.",
             ]
         );
+    }
+
+    #[test]
+    fn a_count_of_slow_requests_is_no_problem_on_a_node_that_keeps_its_budget() {
+        let is_problem = |delay_ms, count, late_count| {
+            let mut slow = slow_of((0..50).map(|it| request(it, 0, delay_ms, Cause::Unknown)));
+            slow.produces = Some(Produces { budget_ms: 10, count, late_count });
+            !titles(&slow, 0.0, json!({})).is_empty()
+        };
+        assert!(!is_problem(20, 10_000, 50));
+        assert!(is_problem(20, 10_000, 51) && is_problem(20, 0, 0) && is_problem(500, 10_000, 50));
     }
 
     #[test]

@@ -6,7 +6,7 @@
 //! `corelog.console.changes`.
 
 use crate::access::{Access, User, lock};
-use crate::api::problems::Problem;
+use crate::api::problems::Problems;
 use crate::api::session::{self, SessionState};
 use crate::api::{routes, to_json};
 use crate::call::{Call, Failure, Kind, Method};
@@ -33,7 +33,7 @@ const CONTROLLER_NOTICE: &str =
     "This node is only a controller. Topics, groups and the other nodes are in the console of any broker.";
 
 /// A node's id, and the problems that its own metrics show; `None` while its response is pending.
-pub type NodeProblems = (i32, Option<Result<Vec<Problem>, Failure>>);
+pub type NodeProblems = (i32, Option<Result<Problems, Failure>>);
 
 /// The console's interface to the node that serves it.
 pub trait Node: Send + Sync {

@@ -24,7 +24,23 @@ pub struct Overview {
     pub under_replicated: PartitionSample,
     /// The partitions of those three, with internal topics last. `skip` and `limit` page them.
     pub unhealthy: Page<UnhealthyPartition>,
+    /// `null` without Describe on the cluster, and if no broker has reported its counts.
+    pub latency_budget: Option<LatencyBudget>,
     pub warnings: Vec<Warning>,
+}
+
+/// The sum of the brokers' Produces of the last ten minutes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+#[serde(rename_all = "camelCase")]
+pub struct LatencyBudget {
+    /// `corelog.slow.request.ms`; `null` if the brokers differ in it.
+    pub budget_ms: Option<i64>,
+    pub count: u64,
+    /// Those that reached their broker's budget.
+    pub late_count: u64,
+    /// The brokers whose Produces are not counted, such as those that are down or run Kafka.
+    pub missing_brokers: Vec<i32>,
 }
 
 #[derive(Clone, Serialize)]

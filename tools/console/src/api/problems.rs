@@ -53,6 +53,20 @@ pub struct RequestsOf {
 #[serde(default)]
 pub struct Problems {
     pub problems: Vec<Problem>,
+    /// `null` from an earlier release, and while a shard has not reported its counts.
+    pub produces: Option<Produces>,
+}
+
+/// A node's Produces of the last ten minutes, extended to the start of a minute.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+#[serde(rename_all = "camelCase")]
+pub struct Produces {
+    /// `corelog.slow.request.ms`, as it is now.
+    pub budget_ms: i64,
+    pub count: u64,
+    /// Those that reached the budget, as it was when they ended.
+    pub late_count: u64,
 }
 
 impl Problem {

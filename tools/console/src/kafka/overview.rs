@@ -7,10 +7,10 @@ use super::page::{Page, known};
 use super::warnings::Warnings;
 use crate::api::lists::{self, Int64, Warning};
 use crate::api::overview::{
-    self as api, BrokerState, BrokerSummary, NodeSoftware, Overview, PartitionReplicas,
+    self as api, BrokerState, BrokerSummary, LatencyBudget, NodeSoftware, Overview, PartitionReplicas,
 };
 use crate::api::overview::{PartitionSample, PartitionState, QuorumReplica, QuorumRole, UnhealthyPartition};
-use crate::api::problems::{Problem, Severity};
+use crate::api::problems::{Problem, Produces, Severity};
 use crate::call::{Call, Failure, Kind};
 use crate::{NodeProblems, merge_slow_problems};
 use kafka_client::cluster::{Cluster, Partition, Route};
@@ -69,6 +69,7 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Overview, Failure> 
         under_min_isr: sample(&degraded.under_min_isr, is_current && is_min_isr_known),
         under_replicated: sample(&degraded.under_replicated, is_current),
         unhealthy: unhealthy(&degraded, &page),
+        latency_budget: None,
         warnings: warnings.list(),
     })
 }
@@ -111,19 +112,23 @@ fn replicas_of(topic: &str, partition: &Partition) -> PartitionReplicas {
     }
 }
 
-/// Adds the problems that the nodes' metrics show to a response of [`get`].
+/// Adds the problems and the late Produces that the nodes' metrics show to a response of [`get`].
 pub fn add_node_problems(overview: &mut Overview, nodes: Result<Vec<NodeProblems>, Failure>) {
     // The warning about the quorum already names the missing permission.
     if nodes.as_ref().is_err_and(|failure| failure.kind == Kind::Denied) {
         return;
     }
     let mut problems = Vec::new();
+    let mut produces = BTreeMap::new();
     let mut warnings = Warnings::default();
     for (id, result) in warnings.ok("The problems of this node are unknown", nodes).unwrap_or_default() {
         let mut brokers = overview.brokers.iter().map(|it| &it.summary);
         let is_reported_down = brokers.any(|it| it.id == id && it.state != BrokerState::Up);
         match result {
-            Some(Ok(rows)) => problems.extend(rows),
+            Some(Ok(node)) => {
+                problems.extend(node.problems);
+                produces.extend(node.produces.map(|it| (id, it)));
+            }
             _ if is_reported_down => {}
             None => overview.has_pending_nodes = Some(true),
             Some(Err(failure)) => warnings.add(&format!("The problems of node {id} are unknown"), &failure),
@@ -132,6 +137,23 @@ pub fn add_node_problems(overview: &mut Overview, nodes: Result<Vec<NodeProblems
     overview.problems.extend(merge_slow_problems(problems));
     overview.problems.sort_by_key(|problem| problem.severity != Severity::Critical);
     overview.warnings.extend(warnings.list());
+    overview.latency_budget = latency_budget(overview.brokers.iter().map(|it| it.summary.id), &produces);
+}
+
+/// `by_node` may also have controllers, whose budget does not matter.
+fn latency_budget(
+    brokers: impl Iterator<Item = i32>,
+    by_node: &BTreeMap<i32, Produces>,
+) -> Option<LatencyBudget> {
+    let (counted, missing_brokers): (Vec<i32>, Vec<i32>) = brokers.partition(|id| by_node.contains_key(id));
+    let all = || counted.iter().map(|id| by_node[id]);
+    let budget_ms = all().next()?.budget_ms;
+    Some(LatencyBudget {
+        budget_ms: all().all(|it| it.budget_ms == budget_ms).then_some(budget_ms),
+        count: all().map(|it| it.count).fold(0, u64::saturating_add),
+        late_count: all().map(|it| it.late_count).fold(0, u64::saturating_add),
+        missing_brokers,
+    })
 }
 
 pub fn with_log_dirs(mut brokers: BTreeMap<i32, Broker>, dirs: &LogDirs) -> BTreeMap<i32, Broker> {
@@ -238,5 +260,21 @@ impl From<problems::Problem> for Problem {
             cause: problem.cause,
             ..Self::default()
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_latency_budget_sums_the_brokers_and_names_those_that_it_lacks() {
+        let produces = |budget_ms, count, late_count| Produces { budget_ms, count, late_count };
+        let by_node = [(1, produces(10, 900, 1)), (2, produces(10, 100, 4)), (9, produces(100, 0, 0))].into();
+        let of = |brokers: &[i32]| latency_budget(brokers.iter().copied(), &by_node);
+        let sum = LatencyBudget { budget_ms: Some(10), count: 1000, late_count: 5, missing_brokers: vec![3] };
+        assert_eq!(of(&[1, 2, 3]), Some(sum));
+        assert_eq!(of(&[1, 9]).unwrap().budget_ms, None);
+        assert_eq!(of(&[3]), None);
     }
 }

@@ -21,6 +21,17 @@ export type Broker = {
 
 export type BrokerState = "up" | "fenced" | "unreachable";
 
+/** The sum of the brokers' Produces of the last ten minutes. */
+export type LatencyBudget = {
+  /** `corelog.slow.request.ms`; `null` if the brokers differ in it. */
+  budgetMs: number | null,
+  count: number,
+  /** Those that reached their broker's budget. */
+  lateCount: number,
+  /** The brokers whose Produces are not counted, such as those that are down or run Kafka. */
+  missingBrokers: Array<number>,
+};
+
 export type LogDir = {
   path: string,
   /** Why it is offline. */
@@ -54,6 +65,8 @@ export type Overview = {
   underReplicated: PartitionSample,
   /** The partitions of those three, with internal topics last. `skip` and `limit` page them. */
   unhealthy: Page<UnhealthyPartition>,
+  /** `null` without Describe on the cluster, and if no broker has reported its counts. */
+  latencyBudget: LatencyBudget | null,
   warnings: Array<Warning>,
 };
 

@@ -19,6 +19,17 @@ export type Problem = {
 
 export type Problems = {
   problems: Array<Problem>,
+  /** `null` from an earlier release, and while a shard has not reported its counts. */
+  produces: Produces | null,
+};
+
+/** A node's Produces of the last ten minutes, extended to the start of a minute. */
+export type Produces = {
+  /** `corelog.slow.request.ms`, as it is now. */
+  budgetMs: number,
+  count: number,
+  /** Those that reached the budget, as it was when they ended. */
+  lateCount: number,
 };
 
 export type RequestsOf = {

@@ -122,6 +122,23 @@ fn slow_requests_are_filtered_by_topic_client_and_api_before_the_limit() {
 }
 
 #[test]
+fn the_overview_counts_the_produces_that_were_late() {
+    let (node, api) = start(&[("corelog.slow.request.ms", "60000")]);
+    create(&node, "orders", 1);
+    let budget =
+        "latencyBudget/budgetMs latencyBudget/count latencyBudget/lateCount latencyBudget/missingBrokers";
+    api.until_fields("overview", &[], budget, "60000 0 0 []");
+    let mut connection = super::connect(&node);
+    (0..3).for_each(|time| super::produce(&mut connection, "orders", 0, [time]));
+    api.until_fields("overview", &[], budget, "60000 3 0 []");
+    node.tool("configs --alter --broker-defaults --add-config corelog.slow.request.ms=100");
+    api.until_fields("overview", &[], budget, "100 3 0 []");
+    node.tool(&format!("configs --alter --client-defaults {QUOTA}"));
+    exceed_quota(&node, connection, "orders", &api);
+    api.until_fields("overview", &[], budget, "100 4 1 []");
+}
+
+#[test]
 fn a_client_that_never_reads_is_waiting_and_slow_while_it_is_connected() {
     let (node, api) = start(&[]);
     create(&node, "t", 1);

@@ -19,6 +19,8 @@ import { Traffic } from "./traffic.js";
 
 const INTERVAL_MS = 5000;
 const PENDING_INTERVAL_MS = 500;
+/** As in the alert LatencyBudgetBurning. */
+const LATE_SHARE_MAX = 0.005;
 const STATES = { offline: "Offline", under_min_isr: "Under min ISR", under_replicated: "Under-replicated" };
 
 export function Overview() {
@@ -85,7 +87,7 @@ function problems(cluster, isCurrent) {
 }
 
 /** @param {Cluster} cluster */
-function figures({ brokers, topicCount, partitionCount, underReplicated, underMinIsr, offline }) {
+function figures({ brokers, topicCount, partitionCount, underReplicated, underMinIsr, offline, latencyBudget }) {
   const upCount = brokers.filter(({ state }) => state === "up").length;
   return stats([
     ["Brokers up", `${upCount} of ${brokers.length}`, upCount < brokers.length && "critical"],
@@ -94,7 +96,21 @@ function figures({ brokers, topicCount, partitionCount, underReplicated, underMi
     ["Under-replicated", figure(underReplicated.count), underReplicated.count !== 0 && "warning"],
     ["Under min ISR", figure(underMinIsr.count), Boolean(underMinIsr.count) && "critical"],
     ["Offline", figure(offline.count), offline.count !== 0 && "critical"],
+    latencyBudget ? withinBudget(latencyBudget) : false,
   ]);
+}
+
+/**
+ * @param {NonNullable<Cluster["latencyBudget"]>} budget
+ * @returns {[string, ReturnType<typeof div>, string | false]}
+ */
+function withinBudget({ budgetMs, count: total, lateCount, missingBrokers }) {
+  // It is rounded down, so that a late Produce never shows as 100%.
+  const share = total === 0 ? UNKNOWN : `${Math.floor(((total - lateCount) * 100_000) / total) / 1000}%`;
+  const missing = missingBrokers.length > 0 && `without ${missingBrokers.length > 1 ? "brokers" : "broker"} ${missingBrokers.join(", ")}`;
+  const title = `${count(lateCount)} of ${plural(total, "Produce")} in the last 10 minutes took longer${missing ? `, ${missing}` : ""}.`;
+  const label = `Produces within ${budgetMs === null ? "budget" : `${budgetMs} ms`}${missing ? " (partial)" : ""}`;
+  return [label, div({ title }, share), lateCount > total * LATE_SHARE_MAX && "warning"];
 }
 
 /** @param {Cluster} cluster */
