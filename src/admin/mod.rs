@@ -26,7 +26,8 @@ mod server;
 mod socket;
 
 pub use console::{
-    PEER_TIMEOUT as CONSOLE_PEER_TIMEOUT, api_named, config as console_view, url as console_url,
+    PEER_TIMEOUT as CONSOLE_PEER_TIMEOUT, api_named, config as console_view, session as console_session,
+    url as console_url,
 };
 
 use crate::log;

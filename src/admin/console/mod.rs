@@ -20,6 +20,7 @@ mod peers;
 mod query;
 mod readings;
 mod sample;
+pub mod session;
 mod slow;
 
 pub use peers::TIMEOUT as PEER_TIMEOUT;

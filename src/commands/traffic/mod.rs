@@ -3,9 +3,9 @@
 
 mod nodes;
 mod report;
-mod session;
 mod table;
 
+use crate::admin::console_session as session;
 use crate::args::{Exit, Reader};
 use crate::output;
 use console::api::{latency, to_json};

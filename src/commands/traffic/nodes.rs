@@ -2,8 +2,8 @@
 //! the console of each broker that no earlier one has covered.
 
 use super::Options;
-use super::session::{Credentials, Session};
 use crate::admin::CONSOLE_PEER_TIMEOUT;
+use crate::admin::console_session::{Credentials, Session};
 use crate::admin::listener::{ADMIN, Listener};
 use client::Connection;
 use console::api::nodes::{NodeResult, Nodes};

@@ -1,4 +1,4 @@
-//! A session with one node's web console, as its page has one.
+//! A command's session with one node's web console, as its page has one.
 //!
 //! Invariant: credentials are sent only when the console asks for them, only over TLS or to this host,
 //! and not to another node than the expected one.
