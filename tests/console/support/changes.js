@@ -38,8 +38,8 @@ export function logged(cluster, ...parts) {
 
 /** The routes that the server dispatches as changes, read from its source so that a new one is tested too. */
 export function changeRoutes() {
-  const source = readFileSync(join(import.meta.dirname, "../../../tools/console/src/kafka/mod.rs"), "utf8");
-  const routes = [...source.matchAll(/Method::Post, (\[.*?\])/g)].map(([, segments]) => JSON.parse(segments).join("/"));
+  const source = readFileSync(join(import.meta.dirname, "../../../tools/console/src/api/routes.rs"), "utf8");
+  const routes = [...source.matchAll(/: Post "(.*?)"/g)].map(([, route]) => route).filter((route) => route !== "session");
   assert.ok(routes.includes("topics/delete"));
   return routes;
 }
