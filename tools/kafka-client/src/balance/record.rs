@@ -93,6 +93,13 @@ impl Record {
         Ok(record)
     }
 
+    /// Adds, in memory, the drains that are saved only in files.
+    pub fn add_drained(&mut self, brokers: impl IntoIterator<Item = i32>) {
+        for broker in brokers {
+            self.drains.entry(broker).or_default();
+        }
+    }
+
     /// The changes that delete a broker's owners, except `kept`.
     pub(super) fn disown(&self, broker: i32, kept: Option<&str>) -> impl Iterator<Item = Change> {
         let owners = self.owners.iter().filter(move |(id, name)| *id == broker && Some(&**name) != kept);

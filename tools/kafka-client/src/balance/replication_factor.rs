@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 /// The new replicas of the partitions that change, for `admin::replicas::reassign`. They are spread
 /// evenly over the racks, then over the brokers. Offline replicas are removed first, and lagging ones first
-/// among equally full racks. Disk space and `min.insync.replicas` are not considered.
+/// among equally full racks. Drained brokers stay last. Disk space and `min.insync.replicas` are not considered.
 pub fn with_replication_factor(
     snapshot: &Snapshot,
     topic: &str,
@@ -66,6 +66,10 @@ pub fn with_replication_factor(
             };
             let worst = (0..replicas.len()).max_by_key(|at| rank(&replicas[*at])).unwrap_or(0);
             *counts.entry(replicas.remove(worst)).or_default() -= 1;
+        }
+        // A drain leaves a sole replica alone, so the next drain has yet to save that it was the leader.
+        if now.replicas.len() > 1 {
+            replicas.sort_by_key(|id| snapshot.record.drains.contains_key(id));
         }
         assignment.insert(name, replicas);
     }

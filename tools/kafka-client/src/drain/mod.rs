@@ -9,7 +9,8 @@
 //!   the brokers and the user's rights allow. Either is enough for a restore.
 //! - A restore keeps the saved order of topics that its user may not describe.
 //! - Neither command elects a drained broker while another replica can lead (`overlap.rs`).
-//! - A partition that is being reassigned, or has other replicas by now, is left as it is.
+//! - A partition that is being reassigned, or has had a replica replaced, is left as it is. One whose
+//!   replication factor has changed keeps the saved order of its remaining replicas.
 
 mod file;
 mod isr;
@@ -52,7 +53,10 @@ pub struct Report {
     pub remaining_count: usize,
     /// False also if it is unknown whether partitions remain.
     pub is_complete: bool,
+    /// What the command did or could not do.
     pub lines: Vec<String>,
+    /// Which brokers led partitions when it ended. Any later election or drain outdates these lines.
+    pub leadership: Vec<String>,
     /// Why the drain state in the cluster's dynamic configs could not be updated.
     pub warning: Option<String>,
 }
@@ -77,10 +81,10 @@ pub fn drain(
     let mut is_saved = false;
     let mut unrecorded = None;
     let mut grace_period = Duration::ZERO;
-    let led = loop {
+    let (led, inherited) = loop {
         let moving = reassignments(cluster)?;
         let mut led = partitions(cluster)?;
-        let others = overlap::align(cluster, broker, &mut saved, file, &led)?;
+        let others = overlap::align(cluster, broker, &mut saved, file, &led, &moving)?;
         let mut wanted = Assignment::new();
         for (name, partition) in led.iter().filter(|(name, _)| !moving.contains_key(name)) {
             // A follower moves to the end as well, or it would become leader when the next broker stops.
@@ -99,6 +103,9 @@ pub fn drain(
                 }
             }
         }
+        let led_count = |id: &i32| led.values().filter(|partition| partition.leader == *id).count();
+        let inherited =
+            Vec::from_iter(others.iter().map(|id| (*id, led_count(id))).filter(|(_, count)| *count > 0));
         led.retain(|_, partition| partition.leader == broker || partition.replicas.first() == Some(&broker));
         if !is_saved {
             unrecorded = save(cluster, broker, &mut saved, file)?;
@@ -106,7 +113,7 @@ pub fn drain(
         }
         let is_done = wanted.is_empty() && led.values().all(|partition| partition.replicas.len() == 1);
         if is_done || Instant::now() > end {
-            break led;
+            break (led, inherited);
         }
         progress(wanted.len());
         reorder(cluster, &wanted)?;
@@ -123,13 +130,16 @@ pub fn drain(
         };
         lines.push(format!("{} stays with broker {broker}: {why}.", shown(name)));
     }
+    let mut leadership = Vec::from_iter(inherited.iter().map(|(id, count)| {
+        format!("Broker {id} is drained too, but leads {count} partitions. Do not stop it yet.")
+    }));
     let hidden_count = hidden_count(cluster, broker);
     match &hidden_count {
         Err(error) => lines.push(format!(
             "Topics that ACLs may hide were not checked, so broker {broker} may still lead partitions: {:.300}",
             error.message()
         )),
-        Ok(0) => lines.extend(led.is_empty().then(|| format!("Broker {broker} leads nothing."))),
+        Ok(0) => leadership.extend(led.is_empty().then(|| format!("Broker {broker} leads nothing."))),
         Ok(count) => lines.push(format!(
             "Broker {broker} may still lead {count} partitions, because you are not authorized to describe \
              their topics. Run this again as a user who is."
@@ -140,6 +150,7 @@ pub fn drain(
         remaining_count: led.len() + hidden_count.unwrap_or(0),
         is_complete,
         lines,
+        leadership,
         warning: unrecorded,
     })
 }
@@ -158,7 +169,7 @@ pub fn restore(
     loop {
         let moving = reassignments(cluster)?;
         let now = partitions(cluster)?;
-        let others = overlap::align(cluster, broker, &mut saved, file, &now)?;
+        let others = overlap::align(cluster, broker, &mut saved, file, &now, &moving)?;
         let mut targets = saved.orders.clone();
         targets.values_mut().for_each(|replicas| replicas.sort_by_key(|id| others.contains(id)));
         let mut wanted = targets.clone();
@@ -168,6 +179,12 @@ pub fn restore(
         });
         let mut pending = isr::lagging(&now, &moving, broker);
         pending.extend(wanted.keys().cloned());
+        // The saved order applies again once a change of the replication factor has completed.
+        let is_resizing = |name: &&PartitionName| {
+            moving.get(*name).is_some_and(|it| it.adding.is_empty() != it.removing.is_empty())
+        };
+        let resizing = BTreeSet::from_iter(targets.keys().filter(is_resizing).cloned());
+        pending.extend(resizing.iter().cloned());
         let mut request_error = None;
         if pending.is_empty() {
             (pending, request_error) = isr::unconfirmed(cluster, &now, &moving, broker);
@@ -188,22 +205,29 @@ pub fn restore(
                     "{remaining_count} partitions are not restored, because you are not authorized to describe their \
                      topics. Their order stays in {file}. Run this again as a user who is."
                 ));
-                return Ok(Report { remaining_count, is_complete: false, lines, warning });
+                return Ok(Report {
+                    remaining_count,
+                    is_complete: false,
+                    lines,
+                    leadership: Vec::new(),
+                    warning,
+                });
             }
             saved.brokers.retain(|id| others.contains(id));
             let warning = delete(cluster, broker, &saved, file)?;
             // Of two restores at once, each may have kept the other's broker at the end. A drain that has
             // just begun may give this broker more orders, which are then saved again.
             let restored = saved.orders.clone();
-            let drained = overlap::align(cluster, broker, &mut saved, file, &now)?;
+            let drained = overlap::align(cluster, broker, &mut saved, file, &now, &moving)?;
             if !others.is_subset(&drained) || saved.orders != restored {
                 continue;
             }
-            lines
-                .extend(drained.iter().map(|id| format!("Broker {id} stays last until it is restored too.")));
+            let mut leadership = Vec::from_iter(
+                drained.iter().map(|id| format!("Broker {id} stays last until it is restored too.")),
+            );
             let count = now.values().filter(|partition| partition.leader == broker).count();
-            lines.push(format!("Broker {broker} leads {count} partitions."));
-            return Ok(Report { remaining_count: 0, is_complete: true, lines, warning });
+            leadership.push(format!("Broker {broker} leads {count} partitions."));
+            return Ok(Report { remaining_count: 0, is_complete: true, lines, leadership, warning });
         }
         if Instant::now() > end {
             // A later run must not repeat what is done: the order may be changed in between.
@@ -220,6 +244,9 @@ pub fn restore(
                 format!(
                     "Broker {broker} has not confirmed that it is in sync ({cause:.300}). Run this again later."
                 )
+            } else if pending == resizing {
+                let names = pending.iter().map(shown).collect::<Vec<_>>().join(", ");
+                format!("The replication factor of {names} is still changing. Run this again later.")
             } else {
                 let names = pending.iter().map(shown).collect::<Vec<_>>().join(", ");
                 format!("Broker {broker} has not caught up with {names}. Run this again later.")
@@ -228,6 +255,7 @@ pub fn restore(
                 remaining_count: pending.len(),
                 is_complete: false,
                 lines: vec![line],
+                leadership: Vec::new(),
                 warning,
             });
         }
@@ -338,8 +366,8 @@ fn merge(saved: &mut DrainFile, mut record: Assignment) {
 fn is_obsolete(saved: &DrainFile, now: &BTreeMap<PartitionName, Partition>, broker: i32) -> bool {
     let position = |replicas: &[i32]| replicas.iter().position(|id| *id == broker);
     let positions = saved.orders.iter().filter_map(|(name, before)| {
-        let now = now.get(name).filter(|now| has_replicas(now, before))?;
-        position(before).zip(position(&now.replicas))
+        let now = now.get(name)?;
+        position(&resized(before, now)?).zip(position(&now.replicas))
     });
     let is_drained =
         positions.clone().any(|(before, now)| now > before) && positions.clone().all(|(_, now)| now > 0);
@@ -429,6 +457,15 @@ fn has_replicas(partition: &Partition, replicas: &[i32]) -> bool {
     partition.replicas.len() == replicas.len() && replicas.iter().all(|id| partition.replicas.contains(id))
 }
 
+/// A saved order without the replicas that the partition has lost since, or followed by those that it has
+/// gained. `None` if it has both lost and gained some, which only a reassignment with its own order does.
+fn resized(order: &[i32], now: &Partition) -> Option<Vec<i32>> {
+    let kept = order.iter().filter(|id| now.replicas.contains(id));
+    let added = now.replicas.iter().filter(|id| !order.contains(id));
+    let is_replaced = kept.clone().count() < order.len() && added.clone().count() > 0;
+    (!is_replaced).then(|| kept.chain(added).copied().collect())
+}
+
 /// Reorders the replicas with an in-sync replica first, and the `others` that are drained and then the broker
 /// last. `None` if no other replica is in sync.
 fn drained(partition: &Partition, broker: i32, others: &BTreeSet<i32>) -> Option<Vec<i32>> {
@@ -483,6 +520,14 @@ mod tests {
         // Broker 4 is drained.
         assert_eq!(drained(&[1, 4, 3], &[1, 4, 3]), Some(vec![3, 4, 1]));
         assert_eq!(drained(&[1, 3, 4], &[1, 4]), Some(vec![4, 3, 1]));
+    }
+
+    #[test]
+    fn a_saved_order_follows_a_change_of_the_replication_factor() {
+        let resized = |now| resized(&[2, 3, 4], &partition(now, now));
+        assert_eq!(resized(&[3, 4, 1, 2]), Some(vec![2, 3, 4, 1]));
+        assert_eq!(resized(&[3, 2]), Some(vec![2, 3]));
+        assert_eq!(resized(&[3, 1, 2]), None);
     }
 
     #[test]

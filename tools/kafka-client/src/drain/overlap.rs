@@ -2,17 +2,19 @@
 //!
 //! Each of them saves the order from before the first, and a restore applies that order with the brokers that
 //! are still drained at the end. Every step brings the saved orders into line first: a topic may be newer
-//! than a drain, and 0.8.0 saved the order that the previous drain had left.
+//! than a drain or have another replication factor, and 0.8.0 saved the order that the previous drain had left.
 
-use super::{DrainFile, file_name, has_replicas, is_obsolete, merge, record, save};
+use super::{DrainFile, file_name, has_replicas, is_obsolete, merge, record, resized, save};
 use crate::admin::offsets::PartitionName;
 use crate::admin::reassignment_plan::Assignment;
+use crate::admin::topics::Reassignment;
 use crate::cluster::{Cluster, Partition};
 use crate::failure::Exception;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 type Partitions = BTreeMap<PartitionName, Partition>;
+type Reassignments = BTreeMap<PartitionName, Reassignment>;
 
 /// Gives `own` and the other drains the original orders, and returns the other drained brokers. Those are in
 /// the cluster's record, in `file` too, or in a file of the default name beside it.
@@ -22,6 +24,7 @@ pub fn align(
     own: &mut DrainFile,
     file: &str,
     now: &Partitions,
+    moving: &Reassignments,
 ) -> Result<BTreeSet<i32>, Exception> {
     let path = |id| Path::new(file).with_file_name(file_name(id)).to_string_lossy().into_owned();
     let mut records = record::read(cluster).ok();
@@ -45,7 +48,7 @@ pub fn align(
         }
     }
     let saved = drains.iter().map(|(id, saved)| (*id, &saved.orders)).chain([(broker, &own.orders)]);
-    let originals = originals(&saved.collect(), now);
+    let originals = originals(&saved.collect(), now, moving);
     for (&id, saved) in &mut drains {
         // A broker that was last already has nothing to restore.
         if adopt(&mut saved.orders, &originals, id, |order| order.last() != Some(&id)) {
@@ -65,10 +68,14 @@ pub fn align(
 
 /// The order of each partition before its first drain. Each drain has moved its broker to the end, so the
 /// first drain is that of the foremost broker that has saved an order.
-fn originals(drains: &BTreeMap<i32, &Assignment>, now: &Partitions) -> Assignment {
+fn originals(drains: &BTreeMap<i32, &Assignment>, now: &Partitions, moving: &Reassignments) -> Assignment {
     let original = |(name, partition): (&PartitionName, &Partition)| {
         let mut saved = partition.replicas.iter().filter_map(|id| drains.get(id)?.get(name));
-        Some((name.clone(), saved.find(|order| has_replicas(partition, order))?.clone()))
+        let same = saved.clone().find(|order| has_replicas(partition, order)).cloned();
+        // During a reassignment, the list has both the old and the new replicas.
+        let other =
+            || saved.find_map(|order| resized(order, partition)).filter(|_| !moving.contains_key(name));
+        Some((name.clone(), same.or_else(other)?))
     };
     now.iter().filter_map(original).collect()
 }

@@ -82,6 +82,6 @@ fn print(report: &Report, streams: &mut Streams<'_>) -> Outcome {
     if let Some(warning) = &report.warning {
         kafka_client::warning::warn(warning);
     }
-    report.lines.iter().try_for_each(|line| writeln!(streams.out, "{line}"))?;
+    report.lines.iter().chain(&report.leadership).try_for_each(|line| writeln!(streams.out, "{line}"))?;
     Ok(u8::from(!report.is_complete))
 }
