@@ -169,3 +169,22 @@ test("a record is read and produced again only within the user's ACLs, and the l
   await tab.call("records/move-back", { from: "public", records: "0:1", topic: "public", confirm: "public" });
   await logged(cluster, "user=alice", "records/move-back", "result=denied");
 });
+
+test("the sign-in takes a pasted name and any password that a user can be given, and says why it is shown", async (tab, cluster) => {
+  tab.expectFailureOf("");
+  await tab.go("topics");
+  await tab.signIn("admin", "wrong");
+  assert.equal(await tab.page.getByRole("alert").textContent(), "Authentication failed: Invalid username or password.");
+  await tab.signIn("admin ", cluster.adminPassword);
+  await tab.see("private");
+  const set = (password) => tab.call("users/set", { name: "spacey", password, mechanism: "SCRAM-SHA-512" });
+  assert.deepEqual([await set("two\nlines"), await set(" ")], ["invalid", "ok"]);
+  await tab.click("button", "Sign out");
+  await tab.see("Sign in to Corelog");
+  assert.equal(await tab.page.getByText("session has ended").count(), 0);
+  await tab.signIn("spacey", " ");
+  await tab.page.locator(".user").getByText("spacey").waitFor();
+  await tab.page.context().clearCookies();
+  await tab.page.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
+  await tab.see("Your session has ended");
+});

@@ -3,7 +3,7 @@
 //! Invariant: the client gets no key store file, no JAAS file and no config provider, so only the form
 //! decides its principal.
 
-use crate::call::Failure;
+use crate::call::{Failure, Kind};
 use crate::config::Listener;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -35,13 +35,7 @@ pub fn transport(listener: &Listener, trusted: Option<String>) -> Props {
 
 /// The name to show, and the SASL properties. `form` is the `SignIn` of `api/session.rs`.
 pub fn credentials(form: &Value, offered: &[Mechanism]) -> Result<(String, Props), Failure> {
-    let field = |name: &str| {
-        let text = form[name].as_str().filter(|text| !text.trim().is_empty() && text.len() <= FIELD_SIZE_MAX);
-        let text = text.filter(|text| !text.contains(['\0', '\n', '\r']));
-        text.ok_or_else(|| {
-            Failure::invalid(format!("The {name} must be one line of text, of at most 16 KiB."))
-        })
-    };
+    let field = |name: &str| checked_field(name, form[name].as_str().unwrap_or_default());
     let mechanism = Mechanism::by_name(field("mechanism")?).filter(|it| offered.contains(it));
     let mechanism =
         mechanism.ok_or_else(|| Failure::invalid("The listener does not offer this mechanism."))?;
@@ -51,7 +45,7 @@ pub fn credentials(form: &Value, offered: &[Mechanism]) -> Result<(String, Props
             let why = "Tokens cannot be used here, because the node's environment sets oauth.access.token.";
             return Err(Failure::unavailable(why));
         }
-        let token = field("token")?.trim();
+        let token = checked_field("token", field("token")?.trim())?;
         props.insert("sasl.login.callback.handler.class".to_owned(), STRIMZI_LOGIN.to_owned());
         let entry =
             format!("oauthbearer.OAuthBearerLoginModule required oauth.access.token={}", quoted(token));
@@ -68,6 +62,23 @@ pub fn credentials(form: &Value, offered: &[Mechanism]) -> Result<(String, Props
     };
     props.insert("sasl.jaas.config".to_owned(), format!("{PACKAGE}.{entry};"));
     Ok((name, props))
+}
+
+/// Rejects a text that no sign-in can send, so that no user is given it as a name or password either.
+pub fn checked_field<'a>(name: &str, text: &'a str) -> Result<&'a str, Failure> {
+    if text.is_empty() || text.len() > FIELD_SIZE_MAX || text.contains(['\0', '\n', '\r']) {
+        return Err(Failure::invalid(format!("The {name} must be one line of text, of at most 16 KiB.")));
+    }
+    Ok(text)
+}
+
+/// Replaces the broker's message for wrong credentials, which is written for a client's log.
+pub fn shortened(failure: Failure, has_token: bool) -> Failure {
+    if failure.kind != Kind::Unauthenticated || failure.kafka.is_none() {
+        return failure;
+    }
+    let cause = if has_token { "The cluster rejects the token" } else { "Invalid username or password" };
+    Failure { message: format!("Authentication failed: {cause}."), ..failure }
 }
 
 /// The key store properties from a form with a private key and its certificate chain in PEM.

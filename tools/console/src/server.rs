@@ -273,9 +273,12 @@ impl Console {
         if !lock(&self.attempts).begin(Instant::now(), account) {
             return Err(Failure::new(Kind::Busy, "Too many failed sign-ins. Try again in a minute."));
         }
-        let user = self.authenticate(name, listener, credentials).inspect_err(|failure| {
+        let has_token =
+            credentials.get("sasl.mechanism").is_some_and(|it| it == Mechanism::OAuthBearer.name());
+        let user = self.authenticate(name, listener, credentials).map_err(|failure| {
             // The name is left out: it may be a password that was typed into the wrong field.
             self.node.log("console sign-in failed", &[("client", &client), ("reason", &failure.message)]);
+            login::shortened(failure, has_token)
         })?;
         lock(&self.attempts).succeed(account);
         let name = user.name.as_deref().unwrap_or_default();

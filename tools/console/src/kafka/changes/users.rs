@@ -9,6 +9,7 @@ use super::{check_unpadded, confirm, integer, name, one_of, wait_until};
 use crate::call::{Call, Failure};
 use crate::kafka::context::Context;
 use crate::kafka::principals::scram_users;
+use crate::login::checked_field;
 use kafka_client::admin::scram;
 use protocol::client::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, ScramCredentialDeletion,
@@ -25,11 +26,13 @@ pub fn set(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     if user.is_empty() || password.is_empty() {
         return Err(Failure::invalid("The name and the password must not be empty."));
     }
+    checked_field("password", password)?;
     let mechanism = one_of("mechanism", &body["mechanism"], ScramMechanism::ALL, ScramMechanism::name)?;
     let iterations = integer(body, "iterations", *ITERATIONS.start(), *ITERATIONS.end())?;
     let mut wanted = credentials(context, user)?;
     if wanted.is_empty() {
         check_unpadded(user)?;
+        checked_field("name", user)?;
     } else if confirm(body, "user's name", user).is_err() {
         return Err(Failure::conflict(format!("The user {user:.300} exists. Change its password instead.")));
     }

@@ -10,6 +10,8 @@ export const events = new EventTarget();
 
 /** @type {Session | null} */
 export let session = null;
+/** The last session ended without a sign-out in this tab. */
+export let hasSessionEnded = false;
 /** Counts sign-ins and sign-outs. */
 let sessionEpoch = 0;
 
@@ -84,7 +86,9 @@ export function report(text, owner) {
 export async function refreshSession() {
   const epoch = sessionEpoch;
   const next = await get("session", {});
-  if (epoch === sessionEpoch) setSession(next);
+  if (epoch !== sessionEpoch) return;
+  if (next.state !== session?.state) hasSessionEnded = session?.state === "signed_in" && next.state === "signed_out";
+  setSession(next);
 }
 
 export async function signOut() {
@@ -98,6 +102,7 @@ export async function signOut() {
  */
 function replaceSession(next) {
   sessionEpoch++;
+  hasSessionEnded = false;
   setSession(next);
 }
 

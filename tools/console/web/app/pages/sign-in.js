@@ -1,10 +1,12 @@
 /** @import { Session } from "../../types/session.js" */
 import { choice, field, useAction, useFields } from "../components/fields.js";
 import { failure, notice } from "../components/notice.js";
-import { Failure, post } from "../lib/api.js";
+import { Failure, hasSessionEnded, post } from "../lib/api.js";
+import { trimmed } from "../lib/text.js";
 import { button, form, h1, img, input, main, p, useLayoutEffect, useRef } from "../lib/view.js";
 
 const FILE_SIZE_MAX = 32 << 10;
+const SESSION_ENDED = "Your session has ended. It timed out, your credentials changed or expired, the node restarted, or you signed out in another tab.";
 
 /** @param {{ session: Session }} props */
 export function SignIn({ session }) {
@@ -20,7 +22,13 @@ export function SignIn({ session }) {
   /** @param {HTMLFormElement} submitted */
   const signIn = async (submitted) => {
     if (mechanism === "SSL") return post("session", { mechanism, pem: await readFiles(submitted) });
-    return post("session", mechanism === "OAUTHBEARER" ? { mechanism, token } : { mechanism, username, password });
+    if (mechanism === "OAUTHBEARER") return post("session", { mechanism, token: trimmed(token) });
+    const bare = trimmed(username) || username;
+    // Spaces around a name are most likely pasted, but other tools can create a user that has them.
+    return post("session", { mechanism, username: bare, password }).catch((thrown) => {
+      if (bare === username || thrown.code !== "unauthenticated") throw thrown;
+      return post("session", { mechanism, username, password });
+    });
   };
   const credentials = () => {
     if (mechanism === "SSL") return certificateFields();
@@ -46,6 +54,7 @@ export function SignIn({ session }) {
       },
       h1({ class: "brand" }, img({ src: "logo.svg", alt: "" }), "Sign in to Corelog"),
       p({ class: "muted" }, "Use your Kafka credentials. You will see what your ACLs allow."),
+      hasSessionEnded && !error && notice("info", SESSION_ENDED),
       session.mechanisms.length > 1 &&
         field("Mechanism", choice({ ...bind("mechanism"), value: mechanism }, session.mechanisms.map((name) => [name, name]))),
       credentials(),
