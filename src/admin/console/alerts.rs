@@ -121,8 +121,8 @@ const RULES: &[Rule] = &[
         is_critical: false,
         metric: "kafka_server_replicamanager_partitionswithlatetransactionscount",
         condition: Condition::Above(0.0),
-        title: "has a transaction that is open for too long",
-        cause: "Partitions in which read_committed consumers cannot advance: {value}.",
+        title: "may have a hanging transaction",
+        cause: "Partitions with an open transaction whose last record has an old timestamp: {value}.",
         manual: "monitoring.md#alerts",
     },
     Rule {

@@ -16,6 +16,7 @@ import { mayOnCluster } from "../../lib/permissions.js";
 import { useGet } from "../../lib/poll.js";
 import { div, h } from "../../lib/view.js";
 import { brokerSize, diskUsage, softwareName, stateBadge } from "../overview/brokers.js";
+import { useCheckedProblems } from "../overview/late-transactions.js";
 import { problemNotice } from "../overview/overview.js";
 import { Plots } from "../overview/traffic.js";
 import { Reassignments } from "./reassignments.js";
@@ -58,7 +59,8 @@ export function Broker({ id, tab: requested }) {
  */
 function Alerts({ id }) {
   const { data, error } = useNodes("node/problems", {}, id);
-  return [figuresOf(data).flatMap(({ problems }) => problems.map(problemNotice)), error ? failure(error, " Alerts may be missing.") : data && missingNodes(data, "alerts", id)];
+  const { problems } = useCheckedProblems(figuresOf(data).flatMap((node) => node.problems));
+  return [problems.map(problemNotice), error ? failure(error, " Alerts may be missing.") : data && missingNodes(data, "alerts", id)];
 }
 
 /** @param {{ id: number }} props */

@@ -15,6 +15,7 @@ import { a, details, div, h, strong, summary } from "../../lib/view.js";
 import { manualLink } from "../manual.js";
 import { Moves } from "./balancer.js";
 import { Brokers, disks, softwareName } from "./brokers.js";
+import { useCheckedProblems } from "./late-transactions.js";
 import { Traffic } from "./traffic.js";
 
 const INTERVAL_MS = 5000;
@@ -40,9 +41,10 @@ export function problemNotice(problem) {
 }
 
 /** @param {Problem} problem */
-function problemText({ title, cause, manual, requests }) {
+function problemText({ kind, title, cause, manual, requests }) {
   const link = requests && [a({ href: href(["slow-requests"], requests) }, "Show the requests"), " · "];
-  return [strong(title), div(cause, " ", link, manual && manualLink(manual, "What to do"))];
+  const transactions = kind === "hanging_transaction" && [a({ href: href(["transactions"]) }, "Show the transactions"), " · "];
+  return [strong(title), div(cause, " ", link, transactions, manual && manualLink(manual, "What to do"))];
 }
 
 function ClusterOverview() {
@@ -56,10 +58,11 @@ function ClusterOverview() {
   };
   const overview = usePoll(JSON.stringify(pageQuery()), load, () => (isPending ? PENDING_INTERVAL_MS : INTERVAL_MS));
   const { data } = overview;
+  const checked = useCheckedProblems(data?.problems ?? []);
   const mayDescribe = mayOnCluster("DESCRIBE");
   return div(
     { class: "stack" },
-    loaded(overview, (cluster) => [problems(cluster, !overview.error), figures(cluster), scopeNote()]),
+    loaded(overview, (cluster) => [problems({ ...cluster, problems: checked.problems }, !overview.error && !checked.isPending), figures(cluster), scopeNote()]),
     mayDescribe && h(Traffic, {}),
     data && [
       h(Brokers, { brokers: data.brokers }),
