@@ -7,6 +7,8 @@ import { href } from "../lib/location.js";
 import { a, path, span, svg } from "../lib/view.js";
 
 const TOPICS_SHOWN_MAX = 8;
+/** About what fits the least width of `.shrinks`. */
+const SHORT_LENGTH_MAX = 16;
 
 /**
  * @param {Child} text
@@ -31,7 +33,15 @@ export function inline(...children) {
  * @param {string} text
  */
 export function clipped(text) {
-  return span({ class: "clipped", title: text }, text);
+  return span(clipping(text), text);
+}
+
+/**
+ * The attributes of an element that shows a name on one line. A long name gives up width before its table overflows.
+ * @param {string} text
+ */
+export function clipping(text) {
+  return { class: text.length > SHORT_LENGTH_MAX ? "clipped shrinks" : "clipped", title: text };
 }
 
 /**
@@ -53,7 +63,7 @@ export function sparkline(points) {
 
 /** @param {string} name */
 export function topicLink(name) {
-  return a({ class: "clipped", href: href(["topics", name]), title: name }, name);
+  return a({ ...clipping(name), href: href(["topics", name]) }, name);
 }
 
 /** @param {number} id */

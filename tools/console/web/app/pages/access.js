@@ -70,7 +70,7 @@ function acls(data, opener) {
     { title: "Operation", cell: (row) => word(row.operation) },
     { title: "Resource type", cell: (row) => word(row.resourceType) },
     { title: "Resource", cell: (row) => inline(clipped(row.resourceName), row.patternType !== "LITERAL" && badge(word(row.patternType))) },
-    { title: "Host", cell: (row) => row.host },
+    { title: "Host", cell: (row) => clipped(row.host) },
     opener && {
       title: "Change",
       isNumber: true,

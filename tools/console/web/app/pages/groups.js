@@ -1,7 +1,7 @@
 /** @import { GroupRow, GroupType } from "../../types/groups.js" */
 import { Search } from "../components/fields.js";
 import { page, switcher, toolbar } from "../components/layout.js";
-import { badge, inline, muted, sparkline } from "../components/marks.js";
+import { badge, clipped, clipping, inline, muted, sparkline } from "../components/marks.js";
 import { loaded, noneKnown, scopeNote, warnings } from "../components/notice.js";
 import { dataTable, pageQuery, sortQuery } from "../components/table.js";
 import { count, sentence } from "../lib/format.js";
@@ -38,9 +38,9 @@ export function GroupList({ topic }) {
       div(
         { class: "card" },
         dataTable(data, { label: "Groups", none: noneKnown(none, data.warnings), key: (row) => row.id, sorted }, [
-          { title: "Group", sort: "name", cell: ({ id }) => a({ class: "clipped", href: href(["groups", id]), title: id }, groupName(id)) },
-          { title: "State", sort: "state", cell: (row) => inline(stateBadge(row.state), row.error && muted(row.error.message)) },
-          { title: "Type", isMinor: true, cell: typeName },
+          { title: "Group", sort: "name", cell: ({ id }) => a({ ...clipping(id), href: href(["groups", id]) }, groupName(id)) },
+          { title: "State", sort: "state", cell: (row) => inline(stateBadge(row.state), row.error && muted(clipped(row.error.message))) },
+          { title: "Type", isMinor: true, cell: (row) => clipped(typeName(row)) },
           { title: "Members", isMinor: true, isNumber: true, cell: (row) => count(row.memberCount) },
           { title: "Topics", isMinor: true, isNumber: true, cell: (row) => count(row.topicCount) },
           { title: "Coordinator", isMinor: true, isNumber: true, cell: (row) => row.coordinator },

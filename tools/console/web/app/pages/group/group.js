@@ -3,7 +3,7 @@
 /** @import { Group as GroupData, GroupPartition } from "../../../types/groups.js" */
 import { Search, changeButton } from "../../components/fields.js";
 import { page, stats, switcher, toolbar } from "../../components/layout.js";
-import { clipped, inline, muted, partitionsByTopic, sparkline, topicLink } from "../../components/marks.js";
+import { clipped, clipping, inline, muted, partitionsByTopic, sparkline, topicLink } from "../../components/marks.js";
 import { loaded, noneKnown, notice, scopeNote, warnings } from "../../components/notice.js";
 import { dataTable, pageOf, pageQuery, sortQuery } from "../../components/table.js";
 import { UNKNOWN, count, figure, plural, sentence } from "../../lib/format.js";
@@ -88,7 +88,8 @@ function partitions(group, sorted) {
   /** @param {GroupPartition} row */
   const owner = ({ members: ids }) => {
     if (ids.length !== 1) return ids.length === 0 ? muted(group.memberCount === null ? "Unknown" : "Unassigned") : plural(ids.length, "member");
-    return span({ class: "clipped", title: ids[0] }, clientIds.get(ids[0]) || ids[0]);
+    const name = clientIds.get(ids[0]) || ids[0];
+    return span({ ...clipping(name), title: ids[0] }, name);
   };
   /** @param {GroupPartition} row */
   const position = ({ topic, partition, offset }) =>
