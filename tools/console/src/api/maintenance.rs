@@ -40,6 +40,8 @@ pub struct Maintenance {
     pub started_ms: Option<i64>,
     /// The original replica order is saved, so `brokers/restore` has something to do.
     pub restorable: bool,
+    /// What the broker leads now, in the topics that the user may describe.
+    pub leader_count: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -47,7 +49,12 @@ pub struct Maintenance {
 #[serde(rename_all = "snake_case")]
 pub enum MaintenanceState {
     Draining,
+    /// It was drained, and leads nothing now.
     Drained,
+    /// It was drained, but leads partitions now.
+    Leading,
+    /// It was drained, but may lead partitions that the user cannot see.
+    Unconfirmed,
     Restoring,
     Restored,
     DrainFailed,

@@ -134,6 +134,12 @@ impl<'a> Context<'a> {
         })
     }
 
+    /// Like `topics`, bypassing the cache.
+    pub fn current_topics(&mut self) -> Result<Arc<Topics>, Failure> {
+        self.state.topics.clear();
+        self.topics()
+    }
+
     /// Fetches one topic's metadata, bypassing the cache.
     pub fn topic(&mut self, name: &str) -> Result<Topic, Failure> {
         check_name("topic name", name)?;

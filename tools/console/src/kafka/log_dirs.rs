@@ -77,6 +77,10 @@ impl LogDirs {
         self.logs.get(&broker)?.get(topic, index)
     }
 
+    pub fn log_count(&self, broker: i32) -> usize {
+        self.logs.get(&broker).map_or(0, ByPartition::count)
+    }
+
     pub fn path(&self, log: Log) -> Option<&str> {
         Some(&self.of_broker(log.broker).get(log.dir_index)?.path)
     }

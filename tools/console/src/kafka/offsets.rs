@@ -26,6 +26,10 @@ impl<T: Copy> ByPartition<T> {
         self.0.get(topic)?.get(&index).copied()
     }
 
+    pub fn count(&self) -> usize {
+        self.0.values().map(BTreeMap::len).sum()
+    }
+
     pub fn topic_mut(&mut self, topic: String) -> &mut BTreeMap<i32, T> {
         self.0.entry(topic).or_default()
     }

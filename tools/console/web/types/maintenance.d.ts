@@ -20,6 +20,8 @@ export type Maintenance = {
   startedMs: number | null,
   /** The original replica order is saved, so `brokers/restore` has something to do. */
   restorable: boolean,
+  /** What the broker leads now, in the topics that the user may describe. */
+  leaderCount: number,
 };
 
 /** The drained brokers, and this node's drains and restores. It needs Describe on the cluster. */
@@ -27,7 +29,7 @@ export type MaintenanceList = {
   brokers: Array<Maintenance>,
 };
 
-export type MaintenanceState = "draining" | "drained" | "restoring" | "restored" | "drain_failed" | "restore_failed";
+export type MaintenanceState = "draining" | "drained" | "leading" | "unconfirmed" | "restoring" | "restored" | "drain_failed" | "restore_failed";
 
 export type RestoreBroker = {
   broker: number,

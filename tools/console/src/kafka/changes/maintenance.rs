@@ -4,6 +4,7 @@
 //! node's log directory.
 //!
 //! Invariants:
+//! - a broker is `drained` only while current metadata shows that it leads nothing, whatever its task reported;
 //! - the node runs one drain or restore at a time, across all users;
 //! - all users share the tasks, so each gets only the messages whose topics that user may describe.
 
@@ -12,6 +13,7 @@ use crate::access::lock;
 use crate::call::{Call, Failure};
 use crate::kafka::context::{Context, Topics};
 use crate::kafka::page::counted;
+use crate::kafka::warnings::Warnings;
 use kafka_client::calendar;
 use kafka_client::drain::{self, Report, file_name};
 use kafka_client::health::brokers::Registry;
@@ -56,21 +58,32 @@ struct Task {
     is_unrecorded: bool,
 }
 
+/// What a broker leads now.
+#[derive(Clone, Copy, Debug)]
+struct Leadership {
+    /// In the topics that the user may describe.
+    count: usize,
+    /// Why the broker may lead more.
+    doubt: Option<&'static str>,
+}
+
 pub fn list(context: &mut Context<'_>) -> Result<Value, Failure> {
     let registry = context.brokers()?.registry;
     authorize(&registry, AclOperation::Describe)?;
     // Copied first, so that a task that ends meanwhile is not compared with an older state of the cluster.
     let tasks = lock(&TASKS).clone();
     let drained = drained(context, registry.brokers.keys().copied())?;
-    let topics = context.topics()?;
-    let rows = registry.brokers.keys().filter_map(|&broker| {
+    let topics = if drained.is_empty() { context.topics()? } else { context.current_topics()? };
+    let mut rows = Vec::new();
+    for &broker in registry.brokers.keys() {
         let is_drained = drained.contains(&broker);
-        match tasks.get(&broker).filter(|task| !task.is_superseded(is_drained)) {
-            Some(task) => Some(task.to_json(broker, is_drained, &topics)),
-            None => is_drained.then(|| Task::from_elsewhere(broker, &topics).to_json(broker, true, &topics)),
-        }
-    });
-    Ok(json!({"brokers": rows.collect::<Value>()}))
+        let own = tasks.get(&broker).filter(|task| !task.is_superseded(is_drained));
+        // The default stands for a drain that this process did not run.
+        let Some(task) = own.cloned().or_else(|| is_drained.then(Task::default)) else { continue };
+        let leadership = Leadership::read(context, broker, &topics, is_drained)?;
+        rows.push(task.to_json(broker, &drained, leadership, &topics));
+    }
+    Ok(json!({"brokers": rows}))
 }
 
 pub fn drain(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
@@ -92,7 +105,7 @@ pub fn restore(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure>
     start(context, broker, Action::Restore)
 }
 
-fn drained(
+pub fn drained(
     context: &mut Context<'_>,
     brokers: impl IntoIterator<Item = i32>,
 ) -> Result<BTreeSet<i32>, Failure> {
@@ -117,6 +130,7 @@ fn authorize(registry: &Registry, operation: AclOperation) -> Result<(), Failure
 
 fn start(context: &mut Context<'_>, broker: i32, action: Action) -> Result<Value, Failure> {
     let topics = context.topics()?;
+    let leadership = Leadership::read(context, broker, &topics, false)?;
     let mut cluster = context.cluster().fork(&[]);
     cluster.set_timeout(TIME_MAX / 2);
     let file = context.access.user.home.data_dir.join(file_name(broker)).to_string_lossy().into_owned();
@@ -138,20 +152,43 @@ fn start(context: &mut Context<'_>, broker: i32, action: Action) -> Result<Value
         .map_err(|error| Failure::unavailable(format!("The console could not start a thread: {error}.")))?;
     let started_ms = Some(calendar::now());
     let task = Task { action, stage: Stage::Running, started_ms, topics, ..Task::default() };
-    let response = task.to_json(broker, action == Action::Restore, &task.topics);
+    let drained = BTreeSet::from_iter((action == Action::Restore).then_some(broker));
+    let response = task.to_json(broker, &drained, leadership, &task.topics);
     tasks.insert(broker, task);
     Ok(response)
 }
 
-impl Task {
-    /// A drain that this process did not run. It may be unfinished, so the task reports how many partitions
-    /// the broker still leads.
-    fn from_elsewhere(broker: i32, topics: &Topics) -> Self {
+impl Leadership {
+    /// Looks for a doubt only if the broker `is_drained`, since that takes further requests.
+    fn read(
+        context: &mut Context<'_>,
+        broker: i32,
+        topics: &Topics,
+        is_drained: bool,
+    ) -> Result<Self, Failure> {
         let count = topics.partitions().filter(|(_, partition)| partition.leader == broker).count();
-        let message = (count > 0).then(|| format!("It still leads {}.", counted(count, "partition")));
-        Self { total: count, remaining: count, messages: message.into_iter().collect(), ..Self::default() }
+        if !is_drained || count > 0 {
+            return Ok(Self { count, doubt: None });
+        }
+        let brokers = context.brokers()?;
+        let dirs = context.log_dirs(&brokers)?;
+        // DescribeLogDirs ignores the ACLs of topics.
+        let listed = topics.partitions().filter(|(topic, it)| dirs.log(broker, topic, it.index).is_some());
+        let doubt = match dirs.brokers.get(&broker) {
+            _ if !context.is_current(&dirs, &mut Warnings::default())? => {
+                Some("no active controller responds")
+            }
+            // It is fenced.
+            None => None,
+            Some(Err(_)) => Some("it does not list its replicas"),
+            Some(Ok(_)) => (dirs.log_count(broker) > listed.count())
+                .then_some("it has replicas of topics that were just deleted, or that you may not describe"),
+        };
+        Ok(Self { count, doubt })
     }
+}
 
+impl Task {
     /// Whether the broker has since been drained or restored from elsewhere.
     fn is_superseded(&self, is_drained: bool) -> bool {
         match (self.action, self.stage) {
@@ -197,26 +234,56 @@ impl Task {
         })
     }
 
-    fn to_json(&self, broker: i32, is_drained: bool, visible: &Topics) -> Value {
+    /// The lines about the present, which follow the messages of a task that has succeeded.
+    fn status(&self, broker: i32, drained: &BTreeSet<i32>, leadership: Leadership) -> Vec<String> {
+        let partitions = counted(leadership.count, "partition");
+        match (self.action, self.stage, leadership) {
+            (_, Stage::Running | Stage::Failed, _) => Vec::new(),
+            (Action::Restore, ..) => {
+                let others = drained.iter().filter(|id| **id != broker);
+                let lines = others.map(|id| format!("Broker {id} stays last until it is restored too."));
+                lines.chain([format!("Broker {broker} leads {partitions}.")]).collect()
+            }
+            (_, _, Leadership { count: 1.., .. }) => {
+                vec![format!("Broker {broker} still leads {partitions}. Drain it again before you stop it.")]
+            }
+            (_, _, Leadership { doubt: Some(doubt), .. }) => {
+                vec![format!("Broker {broker} may still lead partitions: {doubt}.")]
+            }
+            _ => Vec::from_iter(self.started_ms.map(|_| format!("Broker {broker} leads nothing."))),
+        }
+    }
+
+    fn to_json(
+        &self,
+        broker: i32,
+        drained: &BTreeSet<i32>,
+        leadership: Leadership,
+        visible: &Topics,
+    ) -> Value {
         let (hidden, shown): (Vec<_>, Vec<_>) =
             self.messages.iter().partition(|it| self.reveals(it, visible));
         let state = match (self.action, self.stage) {
             (Action::Drain, Stage::Running) => "draining",
+            (Action::Drain, Stage::Done) if leadership.count > 0 => "leading",
+            (Action::Drain, Stage::Done) if leadership.doubt.is_some() => "unconfirmed",
             (Action::Drain, Stage::Done) => "drained",
             (Action::Drain, Stage::Failed) => "drain_failed",
             (Action::Restore, Stage::Running) => "restoring",
             (Action::Restore, Stage::Done) => "restored",
             (Action::Restore, Stage::Failed) => "restore_failed",
         };
+        let messages = shown.iter().map(|line| format!("{line:.1000}"));
         json!({
             "broker": broker,
             "state": state,
             "total": self.total,
             "remaining": self.remaining,
-            "messages": shown.iter().map(|line| format!("{line:.1000}")).collect::<Value>(),
+            "messages": messages.chain(self.status(broker, drained, leadership)).collect::<Value>(),
             "hiddenMessages": hidden.len(),
             "startedMs": self.started_ms,
-            "restorable": is_drained,
+            "restorable": drained.contains(&broker),
+            "leaderCount": leadership.count,
         })
     }
 }

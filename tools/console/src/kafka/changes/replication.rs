@@ -2,6 +2,7 @@
 //!
 //! Invariant: the factor is never lowered below `min.insync.replicas`, or on an internal topic.
 
+use super::maintenance::drained;
 use super::{all_applied, confirm, integer, name, required, wait_until};
 use crate::call::{Call, Failure};
 use crate::kafka::context::Context;
@@ -17,7 +18,9 @@ pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         required("replicationFactor", integer(&call.body, "replicationFactor", 1, i16::MAX)?)? as usize;
     confirm(&call.body, "topic's name", name)?;
     let topic = context.topic(name)?;
-    let plan = with_replication_factor(&Snapshot::read(context.cluster())?, name, factor)?;
+    let mut snapshot = Snapshot::read(context.cluster())?;
+    snapshot.record.add_drained(drained(context, snapshot.brokers.keys().copied())?);
+    let plan = with_replication_factor(&snapshot, name, factor)?;
     if plan.is_empty() {
         return Err(Failure::invalid(format!("The replication factor is {factor} already.")));
     }

@@ -15,11 +15,15 @@ import { usePoll } from "../../lib/poll.js";
 import { save, saved } from "../../lib/preferences.js";
 import { div, h, p, span, strong, useState } from "../../lib/view.js";
 
+/** @type {Pick<Maintenance, "state" | "messages">} */
+const OUTDATED = { state: "unconfirmed", messages: [] };
+
 /** @param {{ brokers: Broker[] }} props */
 export function Brokers({ brokers }) {
   const mayDescribe = mayOnCluster("DESCRIBE");
   const { data, error } = usePoll(`maintenance ${mayDescribe}`, async (signal) => (mayDescribe ? get("maintenance", {}, signal) : null), 2000);
-  const maintenance = data?.brokers ?? [];
+  // The last response does not show that a broker leads nothing now.
+  const maintenance = (data?.brokers ?? []).map((task) => (error && task.state === "drained" ? { ...task, ...OUTDATED } : task));
   const [change, setChange] = useState(/** @type {{ broker: number, isDrain: boolean } | null} */ (null));
   /** @param {Broker} broker */
   const maintenanceOf = ({ id }) => maintenance.find(({ broker }) => broker === id);
@@ -28,7 +32,7 @@ export function Brokers({ brokers }) {
     const { state, restorable } = maintenanceOf(row) ?? {};
     if (state === "draining" || state === "restoring") return null;
     return inline(
-      state !== "drained" && changeButton("Drain", () => setChange({ broker: row.id, isDrain: true }), "small"),
+      state !== "drained" && row.state !== "fenced" && changeButton("Drain", () => setChange({ broker: row.id, isDrain: true }), "small"),
       restorable && changeButton("Restore", () => setChange({ broker: row.id, isDrain: false }), "small"),
     );
   };
@@ -38,16 +42,16 @@ export function Brokers({ brokers }) {
       { title: "Broker", cell: (row) => inline(brokerLink(row.id), row.id === session?.nodeId && muted("this node")) },
       { title: "State", cell: (row) => inline(stateBadge(row), maintenanceBadge(maintenanceOf(row))) },
       { title: "Software", isMinor: true, cell: softwareName },
-      { title: "Address", isMinor: true, cell: (row) => (row.host === null ? UNKNOWN : `${row.host}:${row.port}`) },
-      brokers.some(({ rack }) => rack !== null) && { title: "Rack", cell: (row) => row.rack ?? UNKNOWN },
-      { title: "Leaders", isNumber: true, cell: (row) => count(row.leaderCount) },
+      { title: "Address", isMinor: true, cell: (row) => (row.host === null ? UNKNOWN : clipped(`${row.host}:${row.port}`)) },
+      brokers.some(({ rack }) => rack !== null) && { title: "Rack", cell: (row) => clipped(row.rack ?? UNKNOWN) },
+      { title: "Leaders", isNumber: true, cell: (row) => count((error ? row : (maintenanceOf(row) ?? row)).leaderCount) },
       { title: "Replicas", isMinor: true, isNumber: true, cell: (row) => count(row.replicaCount) },
       mayDescribe && { title: "Size", isMinor: true, isNumber: true, cell: (row) => brokerSize(row.logDirs) },
       session?.changesAllowed === true && mayOnCluster("ALTER") && { title: "Maintenance", isNumber: true, cell: action },
     ]),
     error && failure(error, " Drains may be missing."),
     maintenance.map((task) => h(Messages, { key: task.broker, task })),
-    change && maintenanceDialog(change.broker, change.isDrain, () => setChange(null)),
+    change && maintenanceDialog(change, brokers, maintenance, () => setChange(null)),
   );
 }
 
@@ -110,22 +114,34 @@ export function softwareName({ software, corelogVersion }) {
 /** @param {Maintenance | undefined} maintenance */
 function maintenanceBadge(maintenance) {
   if (!maintenance || maintenance.state === "restored") return null;
-  const { state, total, remaining } = maintenance;
+  const { state, total, remaining, leaderCount } = maintenance;
+  if (state === "leading") return badge(`Still leads ${count(leaderCount)}`, "critical");
+  if (state === "unconfirmed") return badge("May still lead", "critical");
   const progress = state === "draining" || state === "restoring" ? ` ${count(total - remaining)} of ${count(total)}` : "";
   return badge(sentence(state) + progress, state.endsWith("failed") ? "critical" : "warning");
 }
 
 /**
- * @param {number} broker
- * @param {boolean} isDrain
+ * @param {{ broker: number, isDrain: boolean }} change
+ * @param {Broker[]} brokers
+ * @param {Maintenance[]} tasks
  * @param {() => void} onClose
  */
-function maintenanceDialog(broker, isDrain, onClose) {
-  const body = isDrain
-    ? "Moves all leadership off this broker and keeps it off until you restore it. No records are copied."
+function maintenanceDialog({ broker, isDrain }, brokers, tasks, onClose) {
+  const isDown = brokers.some(({ id, state }) => id === broker && state === "fenced");
+  const running = tasks.find((task) => task.broker !== broker && (task.state === "draining" || task.state === "restoring"));
+  const isBlocked = running !== undefined || (isDown && isDrain);
+  const effect = isDrain
+    ? "Moves all leadership off this broker until you restore it. No records are copied. It can still come to lead new topics, and partitions whose other replicas fail."
     : "Waits until this broker has caught up, then gives it back the leadership that it had before the drain.";
-  const submit = isDrain ? "Drain" : "Restore";
-  /** @param {string} confirm */
-  const onSubmit = (confirm) => (isDrain ? post("brokers/drain", { broker, confirm }) : post("brokers/restore", { broker })).then(onClose);
-  return h(Dialog, { title: `${submit} broker ${broker}`, body: p(body), submit, confirm: isDrain ? String(broker) : undefined, onSubmit, onClose });
+  const body = [
+    p(effect),
+    running && notice("warning", `Broker ${running.broker} is ${running.state}. Wait until that has ended.`),
+    isDown && notice("warning", `Broker ${broker} is not running. `, isDrain ? "It can be drained once it is." : "The restore fails unless it is back within a minute."),
+  ];
+  const verb = isDrain ? "Drain" : "Restore";
+  const confirm = isDrain && !isBlocked ? String(broker) : undefined;
+  /** @param {string} typed */
+  const onSubmit = (typed) => (isDrain ? post("brokers/drain", { broker, confirm: typed }) : post("brokers/restore", { broker })).then(onClose);
+  return h(Dialog, { title: `${verb} broker ${broker}`, body, submit: isBlocked ? null : verb, confirm, onSubmit, onClose });
 }
