@@ -179,10 +179,8 @@ test("dead letters of Connect, Streams and Spring go to their partition, and onl
   await tab.go("topics/mixed?from=oldest");
   await tab.seeRecords(["Value"], ["forged", ...Object.keys(added), "no dead letter"].map((value) => [value]));
   await tab.click("button", "Move dead letters back");
-  await tab.field("Original topic").selectOption("jobs");
+  await tab.see("is not a valid topic name");
   await confirmMove(tab, "jobs", "Moved 5 records to jobs");
-  tab.expectFailureOf("records/move-back");
-  await confirmMove(tab, MARKUP, "is not a valid topic name");
 
   const { csrfToken } = await (await fetch(`${cluster.url()}api/session`)).json();
   for (const [change, expected] of [
@@ -203,6 +201,7 @@ test("a move sends all matches oldest first, stops at a failure or a lost respon
   await tab.go("topics/many");
   await tab.click("button", "Move dead letters back");
   await tab.see("Produces 130 records");
+  await tab.see("offset 3: The record is larger than the topic's max.message.bytes");
   await confirmMove(tab, "small", "1 dead letter left out");
   await tab.see("Moved 3 records");
   await logged(cluster, "target=small", "result=invalid");

@@ -10,6 +10,8 @@ use serde::Serialize;
 #[ts(rename_all = "camelCase", optional_fields)]
 pub struct RecordsQuery {
     pub topic: String,
+    /// The request fails with `conflict` if the topic has another id.
+    pub topic_id: Option<String>,
     /// All by default.
     pub partition: Option<i32>,
     /// `newest` (the default) reads backwards from the end, newest first. The others read forwards, oldest
@@ -53,7 +55,10 @@ pub enum Start {
 #[cfg_attr(test, derive(ts_rs::TS))]
 #[serde(rename_all = "camelCase")]
 pub struct Records {
+    pub topic_id: String,
     pub entries: Vec<Entry>,
+    /// False if a later page may have entries that belong before some of these.
+    pub is_order_final: bool,
     /// `null` when there is nothing more to read; never for `live`.
     pub cursor: Option<String>,
     /// `limit`: the page is full. `budget`: the scan reached its bound of bytes or time, and the cursor
@@ -129,6 +134,8 @@ pub struct RecordEntry {
     /// The first 100.
     pub headers: Vec<Header>,
     pub header_count: usize,
+    /// A header names a dead letter's original topic. It may be beyond the first 100.
+    pub has_origin_header: bool,
     pub compression: Compression,
     pub producer_id: Option<Int64>,
     /// `null` outside transactions. `commit_marker` and `abort_marker` are control records. `open` is at or
@@ -235,8 +242,11 @@ pub struct BatchError {
 
 #[cfg(test)]
 #[derive(ts_rs::TS)]
+#[ts(rename_all = "camelCase")]
 pub struct RecordQuery {
     pub topic: String,
+    /// The request fails with `conflict` if the topic has another id.
+    pub topic_id: String,
     /// `PARTITION:OFFSET`.
     pub record: String,
 }
@@ -257,9 +267,11 @@ pub struct WholeRecord {
 
 #[cfg(test)]
 #[derive(ts_rs::TS)]
-#[ts(optional_fields)]
+#[ts(rename_all = "camelCase", optional_fields)]
 pub struct Produce {
     pub topic: String,
+    /// The request fails with `conflict` if the topic has another id.
+    pub topic_id: Option<String>,
     /// Without it, the key chooses one as in the Java client.
     pub partition: Option<i32>,
     #[ts(optional = false)]
@@ -300,7 +312,9 @@ pub enum InputEncoding {
 
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
+#[serde(rename_all = "camelCase")]
 pub struct Produced {
+    pub topic_id: String,
     pub partition: i32,
     pub offset: Int64,
 }
@@ -308,9 +322,11 @@ pub struct Produced {
 /// Writes a record of `from` to `topic`. Without `partition`, the key chooses it.
 #[cfg(test)]
 #[derive(ts_rs::TS)]
-#[ts(optional_fields)]
+#[ts(rename_all = "camelCase", optional_fields)]
 pub struct Resend {
     pub from: String,
+    /// The request fails with `conflict` if `from` has another id.
+    pub from_id: String,
     /// `PARTITION:OFFSET`.
     pub record: String,
     pub topic: String,
@@ -319,8 +335,11 @@ pub struct Resend {
 
 #[cfg(test)]
 #[derive(ts_rs::TS)]
+#[ts(rename_all = "camelCase")]
 pub struct PreviewMove {
     pub from: String,
+    /// The request fails with `conflict` if `from` has another id.
+    pub from_id: String,
     /// Up to 100 of `PARTITION:OFFSET`, separated by commas.
     pub records: String,
 }

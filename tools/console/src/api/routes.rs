@@ -69,6 +69,7 @@ routes! {
     MAINTENANCE: Get "maintenance", lists::Empty => maintenance::MaintenanceList;
     TOPICS: Get "topics", topics::TopicsQuery => topics::Topics;
     TOPIC: Get "topic", topics::TopicQuery => topics::Topic;
+    INHERITED_CONFIG: Get "configs/inherited", topics::InheritedQuery => topics::InheritedConfig;
     RECORDS: Get "records", records::RecordsQuery => records::Records;
     SCHEMAS: Get "records/schemas", schemas::SchemasQuery => schemas::TopicSchemas;
     RECORD: Get "record", records::RecordQuery => records::WholeRecord;
@@ -85,8 +86,8 @@ routes! {
     CREATE_TOPIC: Post "topics/create", topics::CreateTopic => topics::TopicCreated;
     CONFIGURE_TOPIC: Post "topics/configure", topics::ConfigureTopic => lists::Empty;
     REPLICATE_TOPIC: Post "topics/replicate", topics::Replicate => lists::Empty;
-    EMPTY_TOPIC: Post "topics/empty", lists::ConfirmedName => lists::Empty;
-    DELETE_TOPIC: Post "topics/delete", lists::ConfirmedName => lists::Empty;
+    EMPTY_TOPIC: Post "topics/empty", topics::ConfirmedTopic => lists::Empty;
+    DELETE_TOPIC: Post "topics/delete", topics::ConfirmedTopic => lists::Empty;
     PRODUCE: Post "records/produce", records::Produce => records::Produced;
     RESEND: Post "records/resend", records::Resend => records::Produced;
     MOVE_BACK: Post "records/move-back", records::MoveBack => records::Moved;

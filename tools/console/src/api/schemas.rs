@@ -22,8 +22,7 @@ pub struct PartSchemas {
     pub schemas: Vec<SchemaRow>,
     /// Why `utf8` is rejected unless it names a schema.
     pub obstacle: Option<String>,
-    /// The topic shows no record, and the registry does not tell whether it has a schema. `utf8` is written
-    /// as text.
+    /// Neither the records nor a registry tell whether there is a schema. `utf8` is written as text.
     pub warning: Option<String>,
 }
 

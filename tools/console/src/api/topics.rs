@@ -145,9 +145,11 @@ pub struct TopicCreated {
 
 #[cfg(test)]
 #[derive(ts_rs::TS)]
-#[ts(optional_fields)]
+#[ts(rename_all = "camelCase", optional_fields)]
 pub struct ConfigureTopic {
     pub name: String,
+    /// The request fails with `conflict` if the topic has another id.
+    pub topic_id: String,
     /// A `null` value deletes the override.
     pub configs: Option<BTreeMap<String, Option<String>>>,
     pub partitions: Option<i32>,
@@ -162,6 +164,36 @@ pub struct ConfigureTopic {
 #[ts(rename_all = "camelCase")]
 pub struct Replicate {
     pub name: String,
+    /// The request fails with `conflict` if the topic has another id.
+    pub topic_id: String,
     pub confirm: String,
     pub replication_factor: i16,
+}
+
+/// `confirm` is the name as the user typed it.
+#[cfg(test)]
+#[derive(ts_rs::TS)]
+#[ts(rename_all = "camelCase")]
+pub struct ConfirmedTopic {
+    pub name: String,
+    /// The request fails with `conflict` if the topic has another id.
+    pub topic_id: String,
+    pub confirm: String,
+}
+
+/// The config `name` of a topic or of a group.
+#[cfg(test)]
+#[derive(ts_rs::TS)]
+#[ts(optional_fields)]
+pub struct InheritedQuery {
+    pub topic: Option<String>,
+    pub group: Option<String>,
+    pub name: String,
+}
+
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub struct InheritedConfig {
+    /// What applies without the override. `null` if it is unknown.
+    pub value: Option<String>,
 }

@@ -12,6 +12,8 @@ mod cache;
 mod changes;
 mod context;
 mod groups;
+mod incarnation;
+mod inherited;
 mod log_dirs;
 mod offsets;
 mod operations;
@@ -66,6 +68,7 @@ pub(crate) fn handle(call: &Call, access: &mut Access) -> Result<Reply, Failure>
     router.cached(routes::DELIVERIES, groups::deliveries::get);
     router.cached(routes::TRANSACTIONS.untyped(), transactions::get);
     router.cached(routes::ACCESS, principals::get);
+    router.read(routes::INHERITED_CONFIG, inherited::get);
     router.read(routes::RECORDS.untyped(), records::get);
     router.read(routes::SCHEMAS, changes::schemas::get);
     router.read(routes::RECORD.untyped(), records::whole::get);
@@ -146,6 +149,7 @@ fn cached<R: Send + Sync + 'static>(
 fn change<R>(handler: Handler<R>, call: &Call, context: &mut Context<'_>) -> Result<R, Failure> {
     const HOW_TO_CHECK: &str = "The change may still take effect. Wait until the overview shows no problem with \
                                 a broker or controller, and look for the change on its page before you repeat it.";
+    incarnation::check_change(call, context)?;
     let started = Instant::now();
     let response = handler(call, context);
     // A change that failed may have been applied in part.

@@ -59,6 +59,8 @@ export type MoveBack = {
   /** Repeats `topic`. */
   confirm: string,
   from: string,
+  /** The request fails with `conflict` if `from` has another id. */
+  fromId: string,
   /** Up to 100 of `PARTITION:OFFSET`, separated by commas. */
   records: string,
 };
@@ -99,12 +101,16 @@ export type PayloadInput = {
 
 export type PreviewMove = {
   from: string,
+  /** The request fails with `conflict` if `from` has another id. */
+  fromId: string,
   /** Up to 100 of `PARTITION:OFFSET`, separated by commas. */
   records: string,
 };
 
 export type Produce = {
   topic: string,
+  /** The request fails with `conflict` if the topic has another id. */
+  topicId?: string,
   /** Without it, the key chooses one as in the Java client. */
   partition?: number,
   key: PayloadInput | null,
@@ -113,6 +119,7 @@ export type Produce = {
 };
 
 export type Produced = {
+  topicId: string,
   partition: number,
   offset: Int64,
 };
@@ -129,6 +136,8 @@ export type RecordEntry = {
   /** The first 100. */
   headers: Array<Header>,
   headerCount: number,
+  /** A header names a dead letter's original topic. It may be beyond the first 100. */
+  hasOriginHeader: boolean,
   compression: Compression,
   producerId: Int64 | null,
   /** `null` outside transactions. `commit_marker` and `abort_marker` are control records. `open` is at or after the last stable offset, where the outcome is not known. */
@@ -137,6 +146,8 @@ export type RecordEntry = {
 
 export type RecordQuery = {
   topic: string,
+  /** The request fails with `conflict` if the topic has another id. */
+  topicId: string,
   /** `PARTITION:OFFSET`. */
   record: string,
 };
@@ -144,7 +155,10 @@ export type RecordQuery = {
 export type RecordTag = "record";
 
 export type Records = {
+  topicId: string,
   entries: Array<Entry>,
+  /** False if a later page may have entries that belong before some of these. */
+  isOrderFinal: boolean,
   /** `null` when there is nothing more to read; never for `live`. */
   cursor: string | null,
   /** `limit`: the page is full. `budget`: the scan reached its bound of bytes or time, and the cursor continues it. */
@@ -171,6 +185,8 @@ export type Records = {
 
 export type RecordsQuery = {
   topic: string,
+  /** The request fails with `conflict` if the topic has another id. */
+  topicId?: string,
   /** All by default. */
   partition?: number,
   /** `newest` (the default) reads backwards from the end, newest first. The others read forwards, oldest first. `live` starts at the end: poll with the cursor, about once a second. */
@@ -200,6 +216,8 @@ export type RecordsQuery = {
 /** Writes a record of `from` to `topic`. Without `partition`, the key chooses it. */
 export type Resend = {
   from: string,
+  /** The request fails with `conflict` if `from` has another id. */
+  fromId: string,
   /** `PARTITION:OFFSET`. */
   record: string,
   topic: string,

@@ -14,7 +14,7 @@ import type { Reassignments, ReassignmentsQuery } from "./reassignments.js";
 import type { MoveBack, MovePreview, Moved, PreviewMove, Produce, Produced, RecordQuery, Records, RecordsQuery, Resend, WholeRecord } from "./records.js";
 import type { SchemasQuery, TopicSchemas } from "./schemas.js";
 import type { Session, SignIn } from "./session.js";
-import type { ConfigureTopic, CreateTopic, Replicate, Topic, TopicCreated, TopicQuery, Topics, TopicsQuery } from "./topics.js";
+import type { ConfigureTopic, ConfirmedTopic, CreateTopic, InheritedConfig, InheritedQuery, Replicate, Topic, TopicCreated, TopicQuery, Topics, TopicsQuery } from "./topics.js";
 import type { Transactions } from "./transactions.js";
 
 export type Changes = {
@@ -22,8 +22,8 @@ export type Changes = {
   "topics/create": [CreateTopic, TopicCreated],
   "topics/configure": [ConfigureTopic, Empty],
   "topics/replicate": [Replicate, Empty],
-  "topics/empty": [ConfirmedName, Empty],
-  "topics/delete": [ConfirmedName, Empty],
+  "topics/empty": [ConfirmedTopic, Empty],
+  "topics/delete": [ConfirmedTopic, Empty],
   "records/produce": [Produce, Produced],
   "records/resend": [Resend, Produced],
   "records/move-back": [MoveBack, Moved],
@@ -59,6 +59,7 @@ export type Reads = {
   "maintenance": [Empty, MaintenanceList],
   "topics": [TopicsQuery, Topics],
   "topic": [TopicQuery, Topic],
+  "configs/inherited": [InheritedQuery, InheritedConfig],
   "records": [RecordsQuery, Records],
   "records/schemas": [SchemasQuery, TopicSchemas],
   "record": [RecordQuery, WholeRecord],

@@ -8,7 +8,7 @@ export type PartSchemas = {
   schemas: Array<SchemaRow>,
   /** Why `utf8` is rejected unless it names a schema. */
   obstacle: string | null,
-  /** The topic shows no record, and the registry does not tell whether it has a schema. `utf8` is written as text. */
+  /** Neither the records nor a registry tell whether there is a schema. `utf8` is written as text. */
   warning: string | null,
 };
 

@@ -13,6 +13,8 @@ export type ConfigSource = "topic" | "group" | "broker" | "cluster" | "static" |
 
 export type ConfigureTopic = {
   name: string,
+  /** The request fails with `conflict` if the topic has another id. */
+  topicId: string,
   /** A `null` value deletes the override. */
   configs?: {
     [key in string]: string | null
@@ -20,6 +22,14 @@ export type ConfigureTopic = {
   partitions?: number,
   /** Needed to add partitions, and for configs that can delete records: `cleanup.policy` and those with `retention`, `remote`, `compaction` or `unclean` in their name. */
   confirm?: string,
+};
+
+/** `confirm` is the name as the user typed it. */
+export type ConfirmedTopic = {
+  name: string,
+  /** The request fails with `conflict` if the topic has another id. */
+  topicId: string,
+  confirm: string,
 };
 
 /** What is left out takes the broker's default. */
@@ -30,6 +40,18 @@ export type CreateTopic = {
   configs?: {
     [key in string]: string
   },
+};
+
+export type InheritedConfig = {
+  /** What applies without the override. `null` if it is unknown. */
+  value: string | null,
+};
+
+/** The config `name` of a topic or of a group. */
+export type InheritedQuery = {
+  topic?: string,
+  group?: string,
+  name: string,
 };
 
 export type Partition = {
@@ -48,6 +70,8 @@ export type Partition = {
 /** The response comes when the reassignments have started. */
 export type Replicate = {
   name: string,
+  /** The request fails with `conflict` if the topic has another id. */
+  topicId: string,
   confirm: string,
   replicationFactor: number,
 };

@@ -4,9 +4,11 @@ mod api;
 mod brokers;
 mod drains;
 mod groups;
+mod leadership;
 mod records;
 mod restricted;
 mod schemas;
+mod search;
 mod slow;
 mod topics;
 

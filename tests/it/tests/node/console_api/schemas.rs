@@ -48,7 +48,7 @@ fn framed(id: u8, payload: &[u8]) -> Vec<u8> {
     [&[0, 0, 0, 0, id], payload].concat()
 }
 
-fn fill(node: &Node, topic: &str, key: Option<&[u8]>, values: &[&[u8]], headers: &[Header<'_>]) {
+pub fn fill(node: &Node, topic: &str, key: Option<&[u8]>, values: &[&[u8]], headers: &[Header<'_>]) {
     create(node, topic, 1);
     let mut batch = BatchBuilder::new(Offset(0));
     for value in values {

@@ -6,7 +6,7 @@ use crate::call::{Failure, Kind};
 use crate::kafka::page::known;
 use crate::kafka::records::whole::{Position, WholeRecord};
 
-/// The headers of one writer of dead letters. `web/app/lib/dead-letters.js` has the same prefixes.
+/// The headers of one writer of dead letters.
 struct Convention {
     writer: Writer,
     /// Followed by `topic`, `partition` and `offset`.
@@ -57,6 +57,11 @@ pub struct Restored {
     pub warning: Option<&'static str>,
 }
 
+/// Whether a header of this name holds a dead letter's original topic.
+pub fn names_origin(header: &[u8]) -> bool {
+    CONVENTIONS.iter().any(|convention| convention.is_named(header, "topic"))
+}
+
 impl DeadLetter {
     pub fn parse(mut record: WholeRecord) -> Result<Self, Failure> {
         let no_origin = || Failure::invalid("No header names the record's original topic.");
@@ -93,7 +98,7 @@ impl DeadLetter {
             return Ok(Restored { record, warning: None });
         }
         let original = match partition.zip(offset) {
-            Some((partition, offset)) => read(&Position { topic, partition, offset }),
+            Some((partition, offset)) => read(&Position { topic, topic_id: None, partition, offset }),
             None => Err(Failure::invalid("Its headers name no partition and offset.")),
         };
         match original {

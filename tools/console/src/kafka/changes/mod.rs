@@ -5,7 +5,7 @@
 
 pub mod acls;
 mod configs;
-mod dead_letter;
+pub mod dead_letter;
 pub mod groups;
 pub mod maintenance;
 pub mod produce;

@@ -12,6 +12,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::{Connection, Error, ProduceOptions};
 use decode::Part;
+use kafka_client::admin::configs::Resource;
 use kafka_client::admin::offsets::LATEST;
 use kafka_client::admin::reset::list_offsets;
 use kafka_client::calendar;
@@ -26,6 +27,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Less than the connection's timeout, so that the broker's own error arrives.
 const ACKS_TIMEOUT_MS: i32 = 2_500;
+const LACKS_KEY: &str = "The record has no key, which a compacted topic requires.";
+const TOO_LARGE: &str =
+    "The record is larger than the topic's max.message.bytes, so it will probably be rejected.";
+
+/// What a topic requires of its records, as far as the user may read its configs.
+#[derive(Default)]
+pub struct Rules {
+    is_compacted: bool,
+    batch_size_max: Option<usize>,
+}
 
 /// Writes to one topic during one call.
 pub struct Producer {
@@ -66,6 +77,30 @@ pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     producer.send(context, index, &WholeRecord { timestamp: -1, key, value, headers, codec: Codec::None })
 }
 
+impl Rules {
+    /// Fails if no record can be produced to the topic. The brokers judge a topic that the user may not describe.
+    pub fn load(context: &mut Context<'_>, name: &str) -> Result<Self, Failure> {
+        match Producer::new(context, name) {
+            Err(failure) if failure.kind == Kind::Denied => return Ok(Self::default()),
+            result => result?,
+        };
+        let configs = context.cluster().describe_configs(Resource::Topic, name, false).unwrap_or_default();
+        let value = |key: &str| configs.iter().find(|entry| entry.name == key)?.value.as_deref();
+        Ok(Self {
+            is_compacted: value("cleanup.policy").is_some_and(|policy| policy.contains("compact")),
+            batch_size_max: value("max.message.bytes").and_then(|size| size.parse().ok()),
+        })
+    }
+
+    /// Fails if the topic rejects the record, and returns a warning if it may.
+    pub fn check(&self, record: &WholeRecord) -> Result<Option<&'static str>, Failure> {
+        if self.is_compacted && record.key.is_none() {
+            return Err(Failure::invalid(LACKS_KEY));
+        }
+        Ok(self.batch_size_max.filter(|size_max| batch_of(record).len() > *size_max).map(|_| TOO_LARGE))
+    }
+}
+
 impl Producer {
     pub fn new(context: &mut Context<'_>, name: &str) -> Result<Self, Failure> {
         let topic = context.topic(name)?;
@@ -102,13 +137,18 @@ impl Producer {
         let options = ProduceOptions { timeout_ms: ACKS_TIMEOUT_MS, ..ProduceOptions::default() };
         let produced = connection.produce(name, index, &batch_of(record), &options).map_err(|error| {
             let mut failure = Failure::from(exception_of(&error));
+            if record.key.is_none() && error.code() == Some(ErrorCode::InvalidRecord.code()) {
+                return failure.noting(LACKS_KEY);
+            }
             if may_have_written(&error) {
                 failure.kind = Kind::InDoubt;
                 failure.message += " The record may have been written. Look for it before you repeat this.";
             }
             failure
         })?;
-        Ok(json!({"partition": index, "offset": int64(produced.base_offset.0)}))
+        Ok(
+            json!({"topicId": self.topic.id.to_string(), "partition": index, "offset": int64(produced.base_offset.0)}),
+        )
     }
 }
 

@@ -6,12 +6,13 @@
 //! - letters are written in order, and the first failure ends the request; the response lists those written.
 
 use super::dead_letter::DeadLetter;
-use super::produce::Producer;
-use super::{confirm, integer, name};
+use super::produce::{Producer, Rules};
+use super::{confirm, integer, name, optional};
 use crate::call::{Call, Failure, Kind};
 use crate::kafka::context::Context;
 use crate::kafka::records::whole::{Position, Reader};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 const LETTERS_COUNT_MAX: usize = 100;
@@ -20,7 +21,11 @@ const TIME_MAX: Duration = Duration::from_secs(1);
 
 pub fn again(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let body = &call.body;
-    let at = Position::parse(name(body, "from")?, name(body, "record")?)?;
+    let at = Position::parse(
+        name(body, "from")?,
+        optional(body, "fromId", "a string", Value::as_str)?,
+        name(body, "record")?,
+    )?;
     let partition = integer(body, "partition", 0, i32::MAX)?;
     let mut producer = Producer::new(context, name(body, "topic")?)?;
     let record = Reader::default().read(context, &at)?;
@@ -28,14 +33,18 @@ pub fn again(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
 }
 
 pub fn preview(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let positions = positions(call.required("from")?, call.required("records")?)?;
+    let positions = positions(call.required("from")?, call.param("fromId"), call.required("records")?)?;
     let mut letters = Reader::default();
     let mut originals = Reader::default();
+    let mut destinations = BTreeMap::new();
     let mut plan = |at: &Position| -> Result<Value, Failure> {
         let letter = DeadLetter::parse(letters.read(context, at)?)?;
         let topic = letter.topic.clone();
+        let rules = destinations.entry(topic.clone()).or_insert_with(|| Rules::load(context, &topic));
+        let rules = rules.as_ref().map_err(Failure::clone)?;
         let restored = letter.restore(|at| originals.read(context, at))?;
-        Ok(json!({"topic": topic, "message": restored.warning}))
+        let warning = rules.check(&restored.record)?.or(restored.warning);
+        Ok(json!({"topic": topic, "message": warning}))
     };
     let rows = within_time(&positions)
         .map(|at| plan(at).unwrap_or_else(|failure| json!({"topic": null, "message": failure.message})));
@@ -45,7 +54,11 @@ pub fn preview(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure>
 pub fn move_back(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let body = &call.body;
     let topic = name(body, "topic")?;
-    let positions = positions(name(body, "from")?, name(body, "records")?)?;
+    let positions = positions(
+        name(body, "from")?,
+        optional(body, "fromId", "a string", Value::as_str)?,
+        name(body, "records")?,
+    )?;
     confirm(body, "topic's name", topic)?;
     let mut producer = Producer::new(context, topic)?;
     let mut letters = Reader::default();
@@ -67,11 +80,11 @@ pub fn move_back(call: &Call, context: &mut Context<'_>) -> Result<Value, Failur
     Ok(json!({"moved": moved, "failure": failure, "inDoubt": is_in_doubt}))
 }
 
-fn positions(topic: &str, list: &str) -> Result<Vec<Position>, Failure> {
+fn positions(topic: &str, topic_id: Option<&str>, list: &str) -> Result<Vec<Position>, Failure> {
     if list.split(',').count() > LETTERS_COUNT_MAX {
         return Err(Failure::invalid(format!("A request takes at most {LETTERS_COUNT_MAX} records.")));
     }
-    list.split(',').map(|text| Position::parse(topic, text)).collect()
+    list.split(',').map(|text| Position::parse(topic, topic_id, text)).collect()
 }
 
 /// Always yields the first position.

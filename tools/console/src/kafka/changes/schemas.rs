@@ -127,6 +127,23 @@ impl<'a> TopicSchemas<'a> {
                 Err(error) => _ = failure.get_or_insert(error),
             }
         }
+        // Without a registry, only the bytes can show a schema, and any binary value may start with a zero.
+        if self.lookups.is_none() && failure.is_some() {
+            let doubt = format!(
+                "The topic's newest {name}s start like those of a schema registry's serializer, but no registry is configured."
+            );
+            let framed = Vec::from_iter(sampled.iter().filter(|it| it.framing.is_some() && !is_stray(it)));
+            let is_certain = |it: &Decoded| {
+                it.framing.is_some_and(|it| it.is_in_header)
+                    || matches!(it.content, Some((Encoding::Json, _)))
+            };
+            if framed.len() > seen.len() || framed.iter().any(|it| is_certain(it)) {
+                found.obstacle = Some(Failure::conflict(doubt));
+            } else {
+                found.warning = Some(format!("{doubt} Text is written as it is."));
+            }
+            return found;
+        }
         let is_in_use = !found.usable.is_empty() || failure.is_some();
         // A schema that did not load may be the one that the user means, and another might fit as well.
         found.obstacle = failure.map(|error| failed(&format!("The topic's {name}s have a schema."), &error));

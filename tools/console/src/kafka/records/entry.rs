@@ -1,5 +1,6 @@
 //! One row of a page of records, and its JSON.
 
+use crate::kafka::changes::dead_letter::names_origin;
 use crate::kafka::page::{int64, known};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -39,6 +40,8 @@ pub struct Record {
     pub value: Option<Payload>,
     pub headers: Vec<(Payload, Option<Payload>)>,
     pub header_count: usize,
+    /// Any of its headers names an original topic, also one beyond `headers`.
+    has_origin_header: bool,
     /// The names and values of the headers that name a schema, which `headers` may have truncated.
     schema_headers: Vec<[Vec<u8>; 2]>,
     pub origin: Origin,
@@ -108,6 +111,7 @@ impl Entry {
             "value": record.value.as_ref().map(Payload::to_json),
             "headers": headers.collect::<Value>(),
             "headerCount": record.header_count,
+            "hasOriginHeader": record.has_origin_header,
             "compression": compression,
             "producerId": int64(known(record.origin.producer_id)),
             "transaction": record.origin.transaction,
@@ -124,11 +128,10 @@ impl<'a> RecordView<'a> {
 impl Record {
     /// The values of all headers share `headers_size_max`.
     pub fn new(view: &RecordView<'_>, headers_size_max: usize) -> Self {
-        let mut bytes_left = headers_size_max;
+        let sizes = view.headers().take(HEADERS_COUNT_MAX).map(|header| header.value.map_or(0, <[u8]>::len));
+        let size_max = fair_share(sizes.collect(), headers_size_max);
         let headers = view.headers().take(HEADERS_COUNT_MAX).map(|Header { key, value }| {
-            let payload = value.map(|bytes| Payload::new(bytes, bytes_left));
-            bytes_left = bytes_left.saturating_sub(value.map_or(0, <[u8]>::len));
-            (Payload::new(key, HEADER_NAME_BYTES_MAX), payload)
+            (Payload::new(key, HEADER_NAME_BYTES_MAX), value.map(|bytes| Payload::new(bytes, size_max)))
         });
         let schema_header = |part: Part| {
             let value = part.schema_header(view.headers())?;
@@ -141,6 +144,7 @@ impl Record {
             value: view.value.map(|bytes| Payload::new(bytes, bytes.len())),
             headers: headers.collect(),
             header_count: view.headers.map_or(0, |headers| headers.len()),
+            has_origin_header: view.headers().any(|header| names_origin(header.key)),
             schema_headers: [Part::Key, Part::Value].into_iter().filter_map(schema_header).collect(),
             origin: view.origin,
         }
@@ -234,6 +238,20 @@ pub fn decode_part<'a>(
     })
 }
 
+/// The size at which to truncate values so that together they fit `total`. Only the largest are truncated.
+fn fair_share(mut sizes: Vec<usize>, total: usize) -> usize {
+    sizes.sort_unstable();
+    let mut left = total;
+    for (index, size) in sizes.iter().enumerate() {
+        let share = left / (sizes.len() - index);
+        if *size > share {
+            return share;
+        }
+        left -= size;
+    }
+    total
+}
+
 /// Also returns whether the JSON was longer than `size_max`. The typed JSON is whole or absent.
 fn truncated(mut decoded: Decoded, size_max: usize) -> (Decoded, bool) {
     decoded.typed_json.take_if(|json| json.len() > TYPED_FACTOR_MAX * size_max);
@@ -271,6 +289,7 @@ mod tests {
             value: None,
             headers,
             header_count: 100,
+            has_origin_header: false,
             schema_headers: Vec::new(),
             origin,
         };

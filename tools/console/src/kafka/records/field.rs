@@ -2,16 +2,17 @@
 //! as `path>=1`, or just `path`.
 //!
 //! A path is names with dots between them. An array matches if one of its items does. The document is
-//! streamed, because its tree can be many times its size; `serde_json` bounds the depth.
+//! streamed, because its tree can be many times its size.
 
+use super::decimal::Decimal;
+use super::json::{Reader, Token, unquoted};
 use super::needle::Needle;
 use crate::call::Failure;
 use decode::TYPE_KEY;
-use serde_core::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
-use serde_json::Number;
 use std::cmp::Ordering::{self, Equal, Greater, Less};
-use std::fmt;
 
+/// Bounds the recursion.
+const DEPTH_MAX: usize = 256;
 /// An operator comes before those that it starts with.
 const COMPARISONS: [(&str, &[Ordering]); 4] =
     [(">=", &[Greater, Equal]), ("<=", &[Less, Equal]), (">", &[Greater]), ("<", &[Less])];
@@ -40,16 +41,17 @@ struct Reading {
 enum Test {
     Exists,
     /// The value, and the number that it spells: `1.50` equals `1.5`.
-    Equals(Needle, Option<f64>),
-    Differs(Needle, Option<f64>),
+    Equals(Needle, Option<Decimal>),
+    Differs(Needle, Option<Decimal>),
     Contains(Needle),
-    Compares(&'static [Ordering], Number),
+    Compares(&'static [Ordering], Decimal),
 }
 
 /// Visits a value, and returns whether the rest of the path leads from it to a match.
 #[derive(Clone, Copy)]
 struct Walk<'a> {
-    path: &'a str,
+    /// `None` for a value that is off the path.
+    path: Option<&'a [u8]>,
     test: &'a Test,
     /// The value names a type, so its namespace is optional.
     is_type: bool,
@@ -76,17 +78,22 @@ impl Field {
     /// Whether the condition is on `@type`, and holds for the type of the whole key or value.
     pub fn matches_type(&self, name: &str) -> bool {
         self.readings.iter().any(|Reading { path, test }| {
-            path.strip_suffix('.') == Some(TYPE_KEY) && Walk { path: "", test, is_type: true }.accepts(name)
+            path.strip_suffix('.') == Some(TYPE_KEY)
+                && Walk { path: Some(&[]), test, is_type: true }.accepts(name.as_bytes(), None)
         })
     }
 
-    /// `None` if the bytes are not a JSON object or array.
+    /// `None` unless the bytes start with a JSON object or array. Further ones may follow, as in JSON Lines.
     pub fn matches(&self, json: &[u8]) -> Option<bool> {
-        json.trim_ascii_start().first().filter(|first| b"{[".contains(first))?;
-        self.readings.iter().try_fold(false, |is_match, Reading { path, test }| {
-            let walk = Walk { path, test, is_type: false };
-            Some(is_match || walk.deserialize(&mut serde_json::Deserializer::from_slice(json)).ok()?)
-        })
+        let mut is_match = Reader::new(json).is_at_document().then_some(false)?;
+        for Reading { path, test } in &self.readings {
+            let walk = Walk { path: Some(path.as_bytes()), test, is_type: false };
+            let mut reader = Reader::new(json);
+            while !is_match && reader.is_at_document() {
+                is_match = walk.value(&mut reader, DEPTH_MAX)?;
+            }
+        }
+        Some(is_match)
     }
 }
 
@@ -100,18 +107,18 @@ impl Test {
         let comparison =
             COMPARISONS.iter().find_map(|(sign, orders)| Some((*orders, rest.strip_prefix(sign)?)));
         Ok(if let Some((orders, text)) = comparison {
-            match number(text.trim().trim_matches('"')) {
+            match Decimal::parse(text.trim().trim_matches('"')) {
                 Some(bound) => (Some(Self::Compares(orders, bound)), None),
                 None => (None, Some("<, <=, > and >= take one number")),
             }
         } else if let Some(text) = rest.strip_prefix("!=") {
             match value_doubt(text) {
-                None => (Some(Self::Differs(needle(text)?, serde_json::from_str(text).ok())), None),
+                None => (Some(Self::Differs(needle(text)?, Decimal::parse(text.trim()))), None),
                 // Taken literally, `a!='x'` would find every record.
                 doubt => (None, doubt),
             }
         } else if let Some(text) = rest.strip_prefix('=') {
-            (Some(Self::Equals(needle(text)?, serde_json::from_str(text).ok())), value_doubt(text))
+            (Some(Self::Equals(needle(text)?, Decimal::parse(text.trim()))), value_doubt(text))
         } else if let Some(text) = rest.strip_prefix('~') {
             (Some(Self::Contains(needle(text)?)), value_doubt(text))
         } else {
@@ -177,108 +184,53 @@ fn is_word(text: &str) -> bool {
     WORDS.iter().any(|word| word.eq_ignore_ascii_case(text))
 }
 
-fn number(text: &str) -> Option<Number> {
-    text.parse().ok()
-}
-
-/// Integers are compared exactly, since a float would round them.
-fn compare(one: &Number, other: &Number) -> Option<Ordering> {
-    let integers = one.as_i128().zip(other.as_i128()).map(|(one, other)| one.cmp(&other));
-    integers.or_else(|| one.as_f64()?.partial_cmp(&other.as_f64()?))
-}
-
 impl Walk<'_> {
-    fn accepts(self, text: &str) -> bool {
-        let equals = |it: &Needle| if self.is_type { it.names(text) } else { it.equals(text.as_bytes()) };
-        self.path.is_empty()
-            && match self.test {
-                Test::Exists => true,
-                Test::Equals(needle, _) => equals(needle),
-                Test::Differs(needle, _) => !equals(needle),
-                Test::Contains(needle) => needle.is_in(text.as_bytes()),
-                Test::Compares(orders, bound) => {
-                    number(text).and_then(|it| compare(&it, bound)).is_some_and(|it| orders.contains(&it))
-                }
-            }
+    /// Reads one value. `None` if it is malformed, or nested deeper than `depth_left`.
+    fn value(self, reader: &mut Reader<'_>, depth_left: usize) -> Option<bool> {
+        let depth_left = depth_left.checked_sub(1)?;
+        let is_at_field = self.path.is_some_and(<[u8]>::is_empty);
+        let mut is_match = is_at_field && matches!(self.test, Test::Exists);
+        match reader.token()? {
+            Token::Object => reader.items(b'}', |reader| {
+                let member = self.member(reader.name()?);
+                is_match |= member.value(reader, depth_left)?;
+                Some(())
+            })?,
+            Token::Array => reader.items(b']', |reader| {
+                is_match |= self.value(reader, depth_left)?;
+                Some(())
+            })?,
+            _ if !is_at_field => {}
+            Token::Text(text) => is_match = self.accepts(&unquoted(text), None),
+            Token::Literal(text) => is_match = self.accepts(text.as_bytes(), Decimal::parse(text)),
+        }
+        Some(is_match)
     }
 
-    /// `10.00` equals `10`. An integer that a float would round is compared by its digits.
-    fn accepts_integer(self, number: i128) -> bool {
-        let is_equal =
-            |wanted: &Option<f64>| number.abs() < 1 << f64::MANTISSA_DIGITS && *wanted == Some(number as f64);
+    /// The walk into the member with this quoted name, which may have dots of its own.
+    fn member(self, name: &[u8]) -> Self {
+        let Some(path) = self.path else { return self };
+        let name = unquoted(name);
+        let path = path.strip_prefix(&*name).and_then(|rest| rest.strip_prefix(b"."));
+        Self { path, is_type: *name == *TYPE_KEY.as_bytes(), ..self }
+    }
+
+    /// A string has no `number`, so it equals only its own spelling.
+    fn accepts(self, text: &[u8], number: Option<Decimal>) -> bool {
+        let equals = |needle: &Needle, wanted: &Option<Decimal>| match str::from_utf8(text) {
+            Ok(name) if self.is_type => needle.names(name),
+            _ => needle.equals(text) || (number.is_some() && number == *wanted),
+        };
         match self.test {
-            Test::Equals(_, wanted) if is_equal(wanted) => self.path.is_empty(),
-            Test::Differs(_, unwanted) if is_equal(unwanted) => false,
-            _ => self.accepts(&number.to_string()),
+            Test::Exists => true,
+            Test::Equals(needle, wanted) => equals(needle, wanted),
+            Test::Differs(needle, unwanted) => !equals(needle, unwanted),
+            Test::Contains(needle) => needle.is_in(text),
+            Test::Compares(orders, bound) => {
+                let number = str::from_utf8(text).ok().and_then(Decimal::parse);
+                number.is_some_and(|it| orders.contains(&it.cmp(bound)))
+            }
         }
-    }
-
-    fn accepts_anything(self) -> bool {
-        self.path.is_empty() && matches!(self.test, Test::Exists)
-    }
-}
-
-impl<'de> DeserializeSeed<'de> for Walk<'_> {
-    type Value = bool;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<bool, D::Error> {
-        deserializer.deserialize_any(self)
-    }
-}
-
-impl<'de> Visitor<'de> for Walk<'_> {
-    type Value = bool;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("JSON")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<bool, A::Error> {
-        let mut is_match = self.accepts_anything();
-        while let Some(name) = members.next_key::<String>()? {
-            // The name may have dots of its own.
-            is_match |= match self.path.strip_prefix(&name).and_then(|rest| rest.strip_prefix('.')) {
-                Some(path) => members.next_value_seed(Self { path, is_type: name == TYPE_KEY, ..self })?,
-                None => members.next_value().map(|IgnoredAny| false)?,
-            };
-        }
-        Ok(is_match)
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<bool, A::Error> {
-        let mut is_match = self.accepts_anything();
-        while let Some(item) = items.next_element_seed(self)? {
-            is_match |= item;
-        }
-        Ok(is_match)
-    }
-
-    fn visit_str<E>(self, text: &str) -> Result<bool, E> {
-        Ok(self.accepts(text))
-    }
-
-    fn visit_u64<E>(self, number: u64) -> Result<bool, E> {
-        Ok(self.accepts_integer(number.into()))
-    }
-
-    fn visit_i64<E>(self, number: i64) -> Result<bool, E> {
-        Ok(self.accepts_integer(number.into()))
-    }
-
-    fn visit_f64<E>(self, number: f64) -> Result<bool, E> {
-        Ok(match self.test {
-            Test::Equals(_, wanted) => self.path.is_empty() && *wanted == Some(number),
-            Test::Differs(_, unwanted) => self.path.is_empty() && *unwanted != Some(number),
-            _ => self.accepts(&format!("{number:?}")),
-        })
-    }
-
-    fn visit_bool<E>(self, value: bool) -> Result<bool, E> {
-        Ok(self.accepts(if value { "true" } else { "false" }))
-    }
-
-    fn visit_unit<E>(self) -> Result<bool, E> {
-        Ok(self.accepts("null"))
     }
 }
 
@@ -318,6 +270,23 @@ mod tests {
             "id>9007199254740993|price<1.5|text<99|n>20|s>0|s!=x|price!=1.500|absent!=1|absent<1".split('|')
         {
             assert_eq!(check(condition, json), Some(false), "{condition}");
+        }
+    }
+
+    #[test]
+    fn json_is_searched_as_producers_write_it() {
+        let documents: [&[u8]; 7] = [
+            b"\xef\xbb\xbf{\"id\": 1}",
+            br#"{"x": [NaN, -Infinity, 1e999], "id": 1}"#,
+            b"{\"x\": \"Malm\xf6\n\", \"id\": 1}",
+            br#"{"\ud83d": "\\", "i\u0064": 1}"#,
+            b"{\"id\": 2}\n{\"id\": 1}\n",
+            b"{\"id\": 1}\0",
+            br#"[[], {}, {"id": [{"a": 2}, 1.0]}]"#,
+        ];
+        for json in documents {
+            let found = ["id=1", "id=3"].map(|it| Field::parse(it, false).unwrap().matches(json));
+            assert_eq!(found, [Some(true), Some(false)], "{}", json.escape_ascii());
         }
     }
 

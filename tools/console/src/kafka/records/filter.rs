@@ -6,11 +6,15 @@
 
 use super::entry::{RecordView, decode_part};
 use super::field::{Field, advice};
+use super::json::resembles_document;
 use super::needle::Needle;
 use crate::call::{Call, Failure};
 use crate::kafka::context::is_internal;
 use decode::{Decoded, Detector, Encoding, Part};
 use protocol::records::Record;
+
+const MALFORMED: &str =
+    "A key or value starts like JSON, but is malformed, nested too deeply or not in UTF-8.";
 
 #[derive(Debug, Default)]
 pub struct Filter {
@@ -89,6 +93,7 @@ impl Filter {
     /// Takes a record that has passed `may_match`. Fails if it does not match and could not be decoded.
     pub fn matches(&self, record: &RecordView<'_>, detector: &mut Detector) -> Result<bool, String> {
         let mut lazy = Lazy { record, detector, decoded: [None, None] };
+        let mut is_malformed = false;
         let mut contains = |part, text| {
             has(part_of(record, part), text)
                 || (self.is_encoded(part, record) && lazy.decoded(part).is_some_and(|it| shows(it, text)))
@@ -102,10 +107,18 @@ impl Filter {
             && self.field.as_ref().is_none_or(|field| {
                 [Part::Value, Part::Key].into_iter().any(|part| {
                     let plain = part_of(record, part).and_then(|bytes| field.matches(bytes));
-                    plain.unwrap_or_else(|| lazy.decoded(part).is_some_and(|it| has_field(it, field)))
+                    plain.unwrap_or_else(|| {
+                        let decoded = lazy.decoded(part);
+                        is_malformed |= decoded.is_some_and(|it| it.content.is_none())
+                            && part_of(record, part).is_some_and(resembles_document);
+                        decoded.is_some_and(|it| has_field(it, field))
+                    })
                 })
             });
-        if is_match { Ok(true) } else { lazy.into_error().map_or(Ok(false), Err) }
+        if is_match {
+            return Ok(true);
+        }
+        lazy.into_error().or_else(|| is_malformed.then(|| MALFORMED.to_owned())).map_or(Ok(false), Err)
     }
 
     fn is_encoded(&self, part: Part, record: &RecordView<'_>) -> bool {

@@ -5,10 +5,12 @@
 //! entries. A search is a scan with a filter. The browser continues it page by page, so it ends with its tab.
 
 mod cursor;
+mod decimal;
 mod decode;
 mod entry;
 mod field;
 mod filter;
+mod json;
 mod needle;
 mod pace;
 mod partition_scan;
@@ -17,6 +19,7 @@ pub mod whole;
 
 use super::brokers::Brokers;
 use super::context::Context;
+use super::incarnation::{self, RECREATED};
 use super::offsets::{self, ByPartition};
 use super::page::choice;
 use super::warnings::Warnings;
@@ -32,8 +35,6 @@ use protocol::enums::IsolationLevel::{ReadCommitted, ReadUncommitted};
 use scan::{Scan, Stop};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-
-const RECREATED: &str = "The topic was deleted and created again. Load the records again.";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Start {
@@ -54,7 +55,7 @@ struct Query {
 
 pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let query = Query::of(call)?;
-    let topic = context.topic(call.required("topic")?)?;
+    let topic = incarnation::topic(context, call.required("topic")?, call.param("topicId"))?;
     let brokers = context.brokers()?;
     let index: Option<i32> = call.parsed("partition")?;
     let partitions: Vec<&Partition> = topic
@@ -87,7 +88,7 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         |scans: &[PartitionScan]| scans.iter().map(PartitionScan::beyond_cursor).fold(0, i64::saturating_add);
     let left_before = left(&scans);
     let detector = context.access.detector(&topic.name);
-    let page = Scan::new(&brokers, &topic.name, &query, detector, &mut warnings).run(&mut scans)?;
+    let page = Scan::new(&brokers, &topic, &query, detector, &mut warnings).run(&mut scans)?;
     let mut unread = BTreeSet::from_iter(partitions.iter().map(|partition| partition.index));
     for scan in &scans {
         if !scan.has_failed {
@@ -105,6 +106,8 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         .then(|| context.state.cursors.write(positions, previous.map(|(cursor, _)| cursor)));
     let passed = left_before - left(&scans);
     Ok(json!({
+        "topicId": topic.id.to_string(),
+        "isOrderFinal": page.is_order_final && unread.is_empty(),
         "entries": page.entries.iter().map(entry::Entry::to_json).collect::<Value>(),
         "cursor": cursor.map(|cursor| format!("{cursor}~{}", topic.id)),
         "stopped": page.stop.name(),
@@ -143,7 +146,7 @@ pub fn newest_decoded(
     let positions = vec![None; topic.partitions.len()];
     let (mut scans, _) = scans(&brokers, &topic, &partitions, &positions, &query, &mut warnings);
     let detector = context.access.detector(&topic.name);
-    let page = Scan::new(&brokers, &topic.name, &query, detector, &mut warnings).run(&mut scans)?;
+    let page = Scan::new(&brokers, &topic, &query, detector, &mut warnings).run(&mut scans)?;
     let records =
         page.entries.into_iter().filter_map(|entry| entry.content.ok().filter(|it| !it.origin.is_marker()));
     Ok(records

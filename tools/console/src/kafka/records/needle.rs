@@ -1,5 +1,6 @@
 //! A text that a search looks for. It is matched literally, and with or without regard to case.
 
+use super::json;
 use crate::call::Failure;
 use memchr::memmem::Finder;
 use regex::bytes::{Captures, Regex};
@@ -57,7 +58,7 @@ impl Needle {
             let text = serde_json::from_slice::<String>(&[b"\"", &run[0], b"\""].concat());
             text.map_or_else(|_| run[0].to_vec(), String::into_bytes)
         };
-        let is_json = || matches!(bytes.trim_ascii_start(), [b'{' | b'[' | b'"', ..]);
+        let is_json = || matches!(json::start(bytes), [b'{' | b'[' | b'"', ..]);
         self.is_in(bytes)
             || (is_json()
                 && self.may_be_escaped_in(bytes)

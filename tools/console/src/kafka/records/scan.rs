@@ -1,7 +1,8 @@
 //! One page of a scan: rounds of fetches from the leaders, and the merge of the partitions by timestamp.
 //!
 //! An entry is returned only when the next entry of every partition is known. When the budget is used up, the
-//! entries at hand are returned in order, so a later page may have some that belong before them.
+//! entries at hand are returned in order, so a later page may have some that belong before them. The page
+//! then says that its order is not final.
 //!
 //! Invariant: the budget ends a scan only after some partition has advanced, so following the cursor always
 //! comes to an end.
@@ -16,7 +17,7 @@ use crate::kafka::brokers::Brokers;
 use crate::kafka::warnings::{Warnings, checked};
 use client::{Aborted, Connection, Error};
 use decode::Detector;
-use kafka_client::cluster;
+use kafka_client::cluster::{self, Topic};
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
 use protocol::records::HEAD_SIZE;
 use protocol::{ApiKey, ErrorCode, Offset, ProducerId};
@@ -64,6 +65,8 @@ impl Stop {
 pub struct Page {
     pub entries: Vec<Entry>,
     pub stop: Stop,
+    /// No partition that is still to be scanned can have an entry that belongs before one of these.
+    pub is_order_final: bool,
     pub scanned: Scanned,
     /// See [`Decoder::error`].
     pub decode_error: Option<String>,
@@ -71,7 +74,7 @@ pub struct Page {
 
 pub struct Scan<'a> {
     brokers: &'a Brokers,
-    topic: &'a str,
+    topic: &'a Topic,
     query: &'a Query,
     warnings: &'a mut Warnings,
     decoder: Decoder<'a>,
@@ -84,7 +87,7 @@ pub struct Scan<'a> {
 impl<'a> Scan<'a> {
     pub fn new(
         brokers: &'a Brokers,
-        topic: &'a str,
+        topic: &'a Topic,
         query: &'a Query,
         detector: Detector,
         warnings: &'a mut Warnings,
@@ -105,6 +108,7 @@ impl<'a> Scan<'a> {
         let mut entries = Vec::<Entry>::new();
         let mut size = 0;
         let mut stop = Stop::End;
+        let mut is_order_final = true;
         let mut pace = self.query.is_search().then(Pace::begin);
         // Most partitions of a wide topic may be idle.
         let mut scans: Vec<&mut PartitionScan> = scans.iter_mut().filter(|scan| !scan.is_done()).collect();
@@ -130,7 +134,9 @@ impl<'a> Scan<'a> {
                 }
                 continue;
             }
+            let is_any_unknown = stop == Stop::Budget && scans.iter().any(|scan| scan.needs_fetch());
             let Some(mut entry) = self.next(&mut scans) else { break };
+            is_order_final &= !is_any_unknown;
             self.decode(&mut entry);
             size += entry.size();
             match entries.last_mut() {
@@ -141,7 +147,13 @@ impl<'a> Scan<'a> {
                 _ => entries.push(entry),
             }
         }
-        Ok(Page { entries, stop, scanned: self.decoder.scanned, decode_error: self.decoder.error })
+        Ok(Page {
+            entries,
+            stop,
+            is_order_final,
+            scanned: self.decoder.scanned,
+            decode_error: self.decoder.error,
+        })
     }
 
     fn decode(&mut self, entry: &mut Entry) {
@@ -211,7 +223,7 @@ impl<'a> Scan<'a> {
                 match self.accept(scan, &data, at == 0) {
                     Err(failure) if failure.kind == Kind::Denied => {
                         return Err(Failure {
-                            message: format!("You are not authorized to read the topic {topic}."),
+                            message: format!("You are not authorized to read the topic {}.", topic.name),
                             ..failure
                         });
                     }
@@ -242,7 +254,7 @@ impl<'a> Scan<'a> {
             scan.miss_count = scan.miss_count.min(1);
         }
         if scan.miss_count >= MISS_COUNT_MAX {
-            let topic = self.topic;
+            let topic = &self.topic.name;
             let index = scan.partition;
             let offset = scan.fetch_range().start;
             return Err(Failure::unavailable(format!(
@@ -311,14 +323,14 @@ fn is_unreadable(data: &PartitionData<'_>) -> bool {
         .any(|code| code.code() == data.error_code)
 }
 
-/// Fetches without a session. A part is a partition, an offset and a size.
+/// Fetches without a session, and by topic id, so that no record is from a later topic of the same name. A part is a partition, an offset and a size.
 pub fn fetch(
     connection: &mut Connection,
-    topic: &str,
+    topic: &Topic,
     parts: impl IntoIterator<Item = (i32, i64, usize)>,
     is_committed: bool,
 ) -> Result<BTreeMap<i32, PartitionData<'static>>, Error> {
-    const BY_NAME_VERSION_MAX: i16 = 12;
+    const BY_ID_VERSION: i16 = 13;
     let partitions = parts.into_iter().map(|(partition, fetch_offset, size)| FetchPartition {
         partition,
         fetch_offset,
@@ -332,13 +344,15 @@ pub fn fetch(
         max_bytes: ROUND_BYTES_MAX as i32,
         isolation_level: is_committed.into(),
         topics: vec![FetchTopic {
-            topic: topic.into(),
+            topic: topic.name.as_str().into(),
+            topic_id: topic.id,
             partitions: partitions.collect(),
             ..Default::default()
         }],
         ..Default::default()
     };
-    let version = connection.version(ApiKey::Fetch, BY_NAME_VERSION_MAX)?;
+    let version_max = if topic.id.is_zero() { BY_ID_VERSION - 1 } else { BY_ID_VERSION };
+    let version = connection.version(ApiKey::Fetch, version_max)?;
     let response = connection.call(&request, version)?.into_owned();
     cluster::checked(response.error_code, None)?;
     let partitions = response.responses.into_iter().flat_map(|topic| topic.partitions);

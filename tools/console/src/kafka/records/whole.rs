@@ -1,12 +1,14 @@
 //! Reads the record at an offset with all its bytes, to download it or to produce it again.
 //!
-//! Invariant: the result is the record at exactly that offset, or a failure. It is never truncated.
+//! Invariant: the result is the record at exactly that offset and topic id, or a failure. It is never
+//! truncated.
 
 use super::decode::{DECOMPRESSED_BYTES_MAX, decompressed, describe};
 use super::entry::{decode_part, decoded_json};
 use super::scan::fetch;
 use crate::call::{Call, Failure, Kind};
 use crate::kafka::context::{Context, leader_of};
+use crate::kafka::incarnation;
 use crate::kafka::page::{int64, known};
 use crate::kafka::warnings::checked;
 use base64::Engine;
@@ -25,6 +27,8 @@ const HEADERS_COUNT_MAX: usize = 10_000;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Position {
     pub topic: String,
+    /// `None` for whichever topic has the name now.
+    pub topic_id: Option<String>,
     pub partition: i32,
     pub offset: i64,
 }
@@ -53,7 +57,7 @@ struct Fetched {
 
 /// The `WholeRecord` of `api/records.rs`.
 pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let at = Position::parse(call.required("topic")?, call.required("record")?)?;
+    let at = Position::parse(call.required("topic")?, call.param("topicId"), call.required("record")?)?;
     let record = Reader::default().read(context, &at)?;
     let key = record.key.as_deref();
     let value = record.value.as_deref();
@@ -75,11 +79,11 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
 
 impl Position {
     /// `text` is `PARTITION:OFFSET`.
-    pub fn parse(topic: &str, text: &str) -> Result<Self, Failure> {
+    pub fn parse(topic: &str, topic_id: Option<&str>, text: &str) -> Result<Self, Failure> {
         let position = text.split_once(':').and_then(|(partition, offset)| {
             let partition = known(partition.parse().ok()?)?;
             let offset = known(offset.parse().ok()?)?;
-            Some(Self { topic: topic.to_owned(), partition, offset })
+            Some(Self { topic: topic.to_owned(), topic_id: topic_id.map(str::to_owned), partition, offset })
         });
         position.ok_or_else(|| Failure::invalid(format!("\"{text:.100}\" is not PARTITION:OFFSET.")))
     }
@@ -109,10 +113,11 @@ impl Reader {
 
 /// Fetches the first batch that ends at or after the position, and checks its CRC.
 fn fetch_batch(context: &mut Context<'_>, at: &Position) -> Result<Fetched, Failure> {
-    let leader = leader_of(&context.topic(&at.topic)?, at.partition)?;
+    let topic = incarnation::topic(context, &at.topic, at.topic_id.as_deref())?;
+    let leader = leader_of(&topic, at.partition)?;
     let part = [(at.partition, at.offset, HEAD_SIZE)];
     let mut response =
-        context.brokers()?.call(leader, |connection| fetch(connection, &at.topic, part, false))?;
+        context.brokers()?.call(leader, |connection| fetch(connection, &topic, part, false))?;
     let throttled = || {
         Failure::unavailable(format!("The leader returns nothing for {at}. A quota may be throttling you."))
     };

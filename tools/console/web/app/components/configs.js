@@ -4,6 +4,7 @@
 /** @import { Column } from "./table.js" */
 import { bytes, duration } from "../lib/format.js";
 import { param } from "../lib/location.js";
+import { useGet } from "../lib/poll.js";
 import { trimmed } from "../lib/text.js";
 import { code, div, h, useState } from "../lib/view.js";
 import { Dialog } from "./dialog.js";
@@ -50,11 +51,12 @@ export function configTable(configs, { own, none }, action = false) {
 /**
  * @param {object} props
  * @param {Config} props.config
+ * @param {{ topic: string } | { group: string }} props.owner
  * @param {string} [props.confirm] The name to type, for a config that can delete records.
  * @param {(configs: Record<string, string | null>, confirm: string) => Promise<unknown>} props.save
  * @param {() => void} props.onClose
  */
-export function EditConfig({ config, confirm, save, onClose }) {
+export function EditConfig({ config, owner, confirm, save, onClose }) {
   const [values, bind] = useFields({ value: config.value ?? "" });
   const [isRemoved, setRemoved] = useState(false);
   /** @param {string} typed */
@@ -66,13 +68,20 @@ export function EditConfig({ config, confirm, save, onClose }) {
   };
   const body = [
     inline("Now:", value(config), muted(SOURCES[config.source])),
-    !isRemoved && field("Value", textInput(bind("value"))),
+    isRemoved ? h(Inherited, { config, owner }) : field("Value", textInput(bind("value"))),
     config.source === "topic" || config.source === "group"
       ? checkbox("Remove the override, and use the broker's value", isRemoved, setRemoved)
       : muted("Only another value is saved as an override."),
     confirm !== undefined && notice("warning", "A change of this config can delete records."),
   ];
   return h(Dialog, { title: `Edit ${config.name}`, body, submit: "Save", confirm, onSubmit, onClose });
+}
+
+/** @param {{ config: Config, owner: { topic: string } | { group: string } }} props */
+function Inherited({ config, owner }) {
+  const { data, error } = useGet("configs/inherited", { ...owner, name: config.name });
+  const unknown = muted(data || error ? "Unknown. It may need DescribeConfigs on the cluster." : "Loading…");
+  return inline("Afterwards:", typeof data?.value === "string" ? value({ ...config, value: data.value }) : unknown);
 }
 
 /** @param {Config} config */

@@ -1,44 +1,46 @@
-// Finds dead letters, previews their move and sends it, in requests of bounded size. It remembers what this tab has sent.
+// Finds dead letters, previews their move and sends it, in requests of bounded size.
+// A letter is noted as in flight before its request is sent, so that no later dialog offers it as unsent.
 
 /** @import { MovePreview, RecordEntry, RecordsQuery } from "../../types/records.js" */
-import { Failure, get, identity, post } from "./api.js";
+/** @import { Fate } from "./sent-letters.js" */
+import { Failure, get, post } from "./api.js";
 import { plural } from "./format.js";
+import { byTime } from "./record-order.js";
+import { noteLetters, sentLetters } from "./sent-letters.js";
 
-/** @typedef {Pick<RecordEntry, "partition" | "offset" | "timestamp">} Letter */
-/** @typedef {Letter & MovePreview["letters"][number] & { outcome?: "moved" | "in_doubt" }} Planned */
+/** @typedef {Pick<RecordEntry, "partition" | "offset" | "timestamp"> & { topicId: string }} Letter */
+/** @typedef {Letter & MovePreview["letters"][number] & { outcome?: "moved" | "in_doubt", fate?: Fate }} Planned `fate` is what the user was shown. */
 
 export const LETTERS_MAX = 10_000;
 const REQUEST_LETTERS_MAX = 100;
-/** The node reads the values, in `src/kafka/changes/dead_letter.rs`. */
-const ORIGIN_HEADER = /^(__(dlq|connect|streams)\.errors\.|(kafka_dlt-|kafka_|x-)original-)topic$/;
-
-/** @type {Map<string, "moved" | "in_doubt">} The letters that this tab has sent. */
-const sent = new Map();
+const DOUBTS = {
+  in_doubt: "An earlier request may have moved it.",
+  in_flight: "Its request is still in flight, or its page was closed before the response.",
+};
 
 /** @param {RecordEntry} record */
-export function isDeadLetter({ headers, transaction }) {
-  return (transaction === null || transaction === "committed") && headers.some(({ name }) => ORIGIN_HEADER.test(name));
+export function isDeadLetter({ hasOriginHeader, transaction }) {
+  return hasOriginHeader && (transaction === null || transaction === "committed");
 }
 
-/** @param {Letter} letter */
+/** @param {Pick<Letter, "partition" | "offset">} letter */
 export function positionOf({ partition, offset }) {
   return `${partition}:${offset}`;
 }
 
-/**
- * @param {string} from
- * @param {Letter} letter
- */
-export function wasMoved(from, letter) {
-  return sent.get(keyOf(from, letter)) === "moved";
+/** @param {Letter[]} letters */
+export function withoutMoved(letters) {
+  const sent = sentLetters();
+  return letters.filter((letter) => sent.get(keyOf(letter)) !== "moved");
 }
 
 /**
- * The first `LETTERS_MAX` dead letters of a query that this tab has not moved, and why its filters may have missed some.
+ * The first `LETTERS_MAX` dead letters of a query that `select` keeps, how many it has dropped, and why the filters may have missed some.
  * @param {RecordsQuery} query
+ * @param {(letters: Letter[]) => Letter[]} select
  * @param {AbortSignal} signal
  */
-export async function findLetters(query, signal) {
+export async function findLetters(query, select, signal) {
   /** @type {Letter[]} */
   const letters = [];
   const from = query.from === "newest" || query.from === "live" ? "oldest" : query.from;
@@ -46,19 +48,22 @@ export async function findLetters(query, signal) {
   let cursor;
   /** @type {string | null} */
   let decodeError = null;
+  let droppedCount = 0;
   do {
     const page = await get("records", { ...query, from, cursor, limit: 500, maxBytes: 0 }, signal);
     if (page.warnings.length > 0) throw new Failure("unavailable", page.warnings[0].message);
-    for (const entry of page.entries) {
+    // The preview reports why a batch is unreadable.
+    const found = page.entries.filter((entry) => entry.type === "error" || isDeadLetter(entry)).map((entry) => {
       const { partition, offset } = entry;
-      // The preview reports why a batch is unreadable.
-      if (entry.type === "error") letters.push({ partition, offset, timestamp: null });
-      else if (isDeadLetter(entry) && !wasMoved(query.topic, entry)) letters.push({ partition, offset, timestamp: entry.timestamp });
-    }
+      return { topicId: page.topicId, partition, offset, timestamp: entry.type === "error" ? null : entry.timestamp };
+    });
+    const kept = select(found);
+    letters.push(...kept);
+    droppedCount += found.length - kept.length;
     decodeError ??= page.decodeError;
     cursor = page.cursor ?? undefined;
   } while (cursor && letters.length < LETTERS_MAX);
-  return { letters: letters.slice(0, LETTERS_MAX), decodeError };
+  return { letters: letters.slice(0, LETTERS_MAX), droppedCount, decodeError };
 }
 
 /**
@@ -68,20 +73,19 @@ export async function findLetters(query, signal) {
  * @param {AbortSignal} signal
  */
 export async function planMove(from, letters, signal) {
-  const sorted = letters.map((letter) => ({ ...letter, time: letter.timestamp ?? 0 }));
-  sorted.sort((a, b) => a.partition - b.partition || Number(BigInt(a.offset) - BigInt(b.offset)));
-  for (const [index, letter] of sorted.entries()) {
-    if (sorted[index - 1]?.partition === letter.partition) letter.time = Math.max(letter.time, sorted[index - 1].time);
-  }
-  sorted.sort((a, b) => a.time - b.time);
+  const sent = sentLetters();
+  const sorted = byTime(letters.toSorted((a, b) => a.partition - b.partition || Number(BigInt(a.offset) - BigInt(b.offset))), "oldest");
   /** @type {Planned[]} */
   const plan = [];
   while (plan.length < sorted.length) {
     const next = sorted.slice(plan.length, plan.length + REQUEST_LETTERS_MAX);
-    const preview = await get("records/move-back/preview", { from, records: next.map(positionOf).join(",") }, signal);
-    plan.push(...preview.letters.map((row, index) => ({ ...next[index], ...row })));
+    const preview = await get("records/move-back/preview", { from, ...named(next) }, signal);
+    plan.push(...preview.letters.map((row, index) => ({ ...next[index], ...row, fate: sent.get(keyOf(next[index])) })));
   }
-  return plan.map((letter) => (sent.get(keyOf(from, letter)) === "in_doubt" ? { ...letter, outcome: /** @type {const} */ ("in_doubt") } : letter));
+  for (const letter of plan) {
+    if (letter.fate && letter.fate !== "moved") Object.assign(letter, { outcome: "in_doubt", message: letter.topic ? DOUBTS[letter.fate] : letter.message });
+  }
+  return plan;
 }
 
 /**
@@ -92,28 +96,39 @@ export async function planMove(from, letters, signal) {
  * @returns {Promise<boolean>} False after a failure.
  */
 export async function moveNext(from, letters, topic) {
-  const next = letters.slice(0, REQUEST_LETTERS_MAX);
-  // The user may have signed out when the response arrives.
-  const keys = next.map((letter) => keyOf(from, letter));
-  /** @type {(index: number, outcome: "moved" | "in_doubt", message: string | null) => void} */
-  const settle = (index, outcome, message) => void sent.set(keys[index], Object.assign(next[index], { outcome, message }).outcome);
-  const request = { from, records: next.map(positionOf).join(","), topic, confirm: topic };
-  const { moved, failure, inDoubt } = await post("records/move-back", request).catch((thrown) => {
+  const sent = sentLetters();
+  /** @type {Planned[]} */
+  const next = [];
+  for (const letter of letters.splice(0, REQUEST_LETTERS_MAX)) {
+    if ([undefined, letter.fate].includes(sent.get(keyOf(letter)))) next.push(letter);
+    else Object.assign(letter, { topic: null, outcome: undefined, message: "Another move has sent it since this preview." });
+  }
+  if (next.length === 0) return true;
+  letters.unshift(...next);
+  /** @type {(letter: Planned, outcome: "moved" | "in_doubt", message: string | null) => void} */
+  const settle = (letter, outcome, message) => void Object.assign(letter, { outcome, fate: outcome, message });
+  noteLetters(next.map((letter) => [keyOf(letter), "in_flight"]));
+  try {
+    const { moved, failure, inDoubt } = await post("records/move-back", { from, ...named(next), topic, confirm: topic });
+    letters.splice(0, moved.length).forEach((letter) => settle(letter, "moved", null));
+    if (failure && inDoubt) settle(next[moved.length], "in_doubt", failure.message);
+    else if (failure) Object.assign(next[moved.length], { topic: null, message: failure.message });
+    return failure === null;
+  } catch (thrown) {
     const message = `The request for ${plural(next.length, "letter")} got no response.`;
-    if (thrown instanceof Failure && thrown.code === "in_doubt") next.forEach((_, index) => settle(index, "in_doubt", message));
+    if (thrown instanceof Failure && thrown.code === "in_doubt") next.forEach((letter) => settle(letter, "in_doubt", message));
     throw thrown;
-  });
-  letters.splice(0, moved.length).forEach((_, index) => settle(index, "moved", null));
-  if (failure && inDoubt) settle(moved.length, "in_doubt", failure.message);
-  else if (failure) Object.assign(next[moved.length], { topic: null, message: failure.message });
-  return failure === null;
+  } finally {
+    noteLetters(next.map((letter) => [keyOf(letter), letter.fate]));
+  }
 }
 
-/**
- * The timestamp tells a record from one at the same offset of a recreated topic.
- * @param {string} from
- * @param {Letter} letter
- */
-function keyOf(from, letter) {
-  return `${identity()} ${from} ${positionOf(letter)} ${letter.timestamp}`;
+/** @param {Letter[]} letters At least one, and all of one topic. */
+function named(letters) {
+  return { fromId: letters[0].topicId, records: letters.map(positionOf).join(",") };
+}
+
+/** @param {Letter} letter */
+function keyOf(letter) {
+  return `${letter.topicId} ${positionOf(letter)}`;
 }

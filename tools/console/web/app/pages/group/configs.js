@@ -20,6 +20,6 @@ export function Configs({ group, type, mayEdit }) {
       { own: "group", none: "The group has no configs." },
       mayEdit && session?.changesAllowed === true && { title: "Change", isNumber: true, cell: (row) => actionButton("Edit", () => setEdited(row), "small") },
     ),
-    edited && h(EditConfig, { config: edited, save: (changed) => post("groups/configure", { group, configs: changed }), onClose: () => setEdited(null) }),
+    edited && h(EditConfig, { config: edited, owner: { group }, save: (changed) => post("groups/configure", { group, configs: changed }), onClose: () => setEdited(null) }),
   ]);
 }

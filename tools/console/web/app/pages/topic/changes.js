@@ -36,8 +36,8 @@ export function CreateTopic({ onClose }) {
   return h(Dialog, { title: "Create topic", body, submit: "Create", onSubmit: create, onClose });
 }
 
-/** @param {{ topic: string, partitionCount: number, onClose: () => void }} props */
-export function AddPartitions({ topic, partitionCount, onClose }) {
+/** @param {{ topic: string, topicId: string, partitionCount: number, onClose: () => void }} props */
+export function AddPartitions({ topic, topicId, partitionCount, onClose }) {
   const [values, bind] = useFields({ partitions: String(partitionCount + 1) });
   return h(Dialog, {
     title: "Add partitions",
@@ -47,19 +47,19 @@ export function AddPartitions({ topic, partitionCount, onClose }) {
     ],
     submit: "Add partitions",
     confirm: topic,
-    onSubmit: (confirm) => post("topics/configure", { name: topic, partitions: Number(values.partitions), confirm }).then(onClose),
+    onSubmit: (confirm) => post("topics/configure", { name: topic, topicId, partitions: Number(values.partitions), confirm }).then(onClose),
     onClose,
   });
 }
 
-/** @param {{ topic: string, onClose: () => void }} props */
-export function DeleteTopic({ topic, onClose }) {
+/** @param {{ topic: string, topicId: string, onClose: () => void }} props */
+export function DeleteTopic({ topic, topicId, onClose }) {
   return h(Dialog, {
     title: "Delete topic",
     body: p("Deletes the topic with all its records, and the offsets that groups have committed for it."),
     submit: "Delete",
     confirm: topic,
-    onSubmit: (confirm) => post("topics/delete", { name: topic, confirm }).then(() => location.assign(href(["topics"]))),
+    onSubmit: (confirm) => post("topics/delete", { name: topic, topicId, confirm }).then(() => location.assign(href(["topics"]))),
     onClose,
   });
 }

@@ -1,19 +1,21 @@
 // The dialog that moves dead letters back to their topic.
 
 /** @import { RecordsQuery } from "../../../types/records.js" */
+/** @import { Child } from "../../../types/view.js" */
 /** @import { Letter, Planned } from "../../lib/dead-letters.js" */
 import { Dialog } from "../../components/dialog.js";
 import { actionButton, checkbox, choice, field, useFields } from "../../components/fields.js";
 import { failure, loading, notice } from "../../components/notice.js";
 import { Failure, identity, report } from "../../lib/api.js";
-import { LETTERS_MAX, findLetters, moveNext, planMove, wasMoved } from "../../lib/dead-letters.js";
-import { count, plural } from "../../lib/format.js";
+import { LETTERS_MAX, findLetters, moveNext, planMove, withoutMoved } from "../../lib/dead-letters.js";
+import { count, plural, ranges } from "../../lib/format.js";
 import { href } from "../../lib/location.js";
 import { usePermissions } from "../../lib/permissions.js";
 import { a, code, div, h, p, strong, useLayoutEffect, useRef, useState } from "../../lib/view.js";
 import { undecodedNotice } from "./payload-view.js";
 
 const MESSAGES_MAX = 5;
+const UNKNOWN_MOVES = "Any that were moved in another browser, or in another node's console, are moved again.";
 
 /**
  * @param {object} props
@@ -24,13 +26,15 @@ const MESSAGES_MAX = 5;
  */
 export function MoveBack({ from, letters, query, onClose }) {
   const [values, bind] = useFields({ scope: "all", topic: "" });
-  const { plan, decodeError, error } = usePlan(from, letters, values.scope === "all" ? query : undefined);
+  const [withMoved, setWithMoved] = useState(false);
+  const { plan, droppedCount = 0, decodeError, error } = usePlan(from, letters, values.scope === "all" ? query : undefined, withMoved);
   const { isMoving, move, stop } = useMove(from);
   const [withDoubtful, setWithDoubtful] = useState(false);
   const doubtful = plan?.filter(({ outcome }) => outcome === "in_doubt") ?? [];
   const pending = grouped(plan ?? [], ({ outcome, topic }) => (!outcome || (outcome === "in_doubt" && withDoubtful) ? topic : null));
   const [topic, chosen = []] = pending.find(([name]) => name === values.topic) ?? pending.at(0) ?? [];
   const may = usePermissions({ topic: topic ?? from });
+  const repeatedCount = chosen.filter(({ fate }) => fate === "moved").length;
   const canMove = topic !== undefined && may("WRITE");
   /** @type {[string, string][]} */
   const scopes = [["all", `All that match, oldest first, up to ${count(LETTERS_MAX)}`], ["shown", "Only those shown"]];
@@ -38,17 +42,21 @@ export function MoveBack({ from, letters, query, onClose }) {
     query && !isMoving && field("Dead letters", choice(bind("scope"), scopes)),
     error ? failure(error) : plan ? outcomes(plan) : loading(),
     doubtful.length > 0 && [
-      messages("warning", doubtful, `${plural(doubtful.length, "dead letter")} in doubt. Look for them in their original topic.`),
+      messages("warning", doubtful, `${plural(doubtful.length, "dead letter")} in doubt. Look for them in their original topic.`, positions(doubtful)),
       !isMoving && checkbox("Send those in doubt again, which may duplicate them", withDoubtful, setWithDoubtful),
     ],
     undecodedNotice(decodeError),
-    plan?.length === 0 && !decodeError && notice("info", "This tab has already sent these dead letters back."),
+    droppedCount > 0 &&
+      notice("info", `This browser has already sent ${plan?.length === 0 ? "these" : `${count(droppedCount)} of these`} dead letters back.`),
+    (droppedCount > 0 || withMoved) && !isMoving && checkbox("Include those already sent, which duplicates them", withMoved, setWithMoved),
+    plan?.length === 0 && droppedCount === 0 && !decodeError && notice("info", "No dead letter matches any more."),
     pending.length > 1 && !isMoving &&
       field("Original topic", choice({ ...bind("topic"), value: topic ?? "" }, pending.map(([name, own]) => [name, `${name} (${count(own.length)})`]))),
     topic && [
       p("Produces ", strong(plural(chosen.length, "record")), " to ", code(topic), ". Every group that reads that topic receives them again."),
-      p({ class: "muted" }, "The dead letters stay in ", code(from), ", because Kafka cannot delete single records."),
-      chosen.some((letter) => wasMoved(from, letter)) && notice("warning", "This tab has already sent this dead letter back."),
+      p({ class: "muted" }, "The dead letters stay in ", code(from), ", because Kafka cannot delete single records. ", UNKNOWN_MOVES),
+      repeatedCount > 0 &&
+        notice("warning", `This browser has already sent ${chosen.length === 1 ? "this dead letter" : `${count(repeatedCount)} of them`} back.`),
       messages("warning", chosen.filter(({ outcome }) => !outcome)),
       !canMove && !may.isPending && notice("info", "You are not authorized to write to ", code(topic), "."),
     ],
@@ -62,22 +70,25 @@ export function MoveBack({ from, letters, query, onClose }) {
  * @param {string} from
  * @param {Letter[]} letters
  * @param {RecordsQuery | undefined} query Replaces `letters` with its results.
+ * @param {boolean} withMoved
  */
-function usePlan(from, letters, query) {
-  const [state, setState] = useState(/** @type {{ plan?: Planned[], decodeError?: string | null, error?: Failure }} */ ({}));
+function usePlan(from, letters, query, withMoved) {
+  const [state, setState] = useState(/** @type {{ plan?: Planned[], droppedCount?: number, decodeError?: string | null, error?: Failure }} */ ({}));
   useLayoutEffect(() => {
     const stop = new AbortController();
     const { signal } = stop;
     // A single letter can be sent again on purpose.
-    const unsent = letters.filter((letter) => letters.length === 1 || !wasMoved(from, letter));
+    const unsent = withMoved || letters.length === 1 ? letters : withoutMoved(letters);
     const load = async () => {
-      const found = query ? await findLetters(query, signal) : { letters: unsent, decodeError: null };
-      return { plan: await planMove(from, found.letters, signal), decodeError: found.decodeError };
+      const found = query
+        ? await findLetters({ ...query, topicId: letters[0].topicId }, withMoved ? (all) => all : withoutMoved, signal)
+        : { letters: unsent, droppedCount: letters.length - unsent.length, decodeError: null };
+      return { ...found, plan: await planMove(from, found.letters, signal) };
     };
     setState({});
     load().then((loaded) => signal.aborted || setState(loaded), (thrown) => signal.aborted || setState({ error: Failure.from(thrown) }));
     return () => stop.abort();
-  }, [query]);
+  }, [query, withMoved]);
   return state;
 }
 
@@ -97,8 +108,9 @@ function useMove(from) {
     } finally {
       setState({ isMoving: false });
       const doubtful = left.filter(({ outcome }) => outcome === "in_doubt").length;
-      const rest = `${count(doubtful)} in doubt, ${count(left.length - doubtful)} not moved`;
-      if (state.current === "closed") report(`Moved ${count(letters.length - left.length)} of ${plural(letters.length, "dead letter")} from ${from} to ${topic}: ${rest}.`, owner);
+      const moved = letters.filter(({ outcome }) => outcome === "moved").length;
+      const rest = `${count(doubtful)} in doubt, ${count(letters.length - moved - doubtful)} not moved`;
+      if (state.current === "closed") report(`Moved ${count(moved)} of ${plural(letters.length, "dead letter")} from ${from} to ${topic}: ${rest}.`, owner);
     }
   };
   return { isMoving, move, stop: () => void (state.current = "stopped") };
@@ -118,12 +130,20 @@ function outcomes(plan) {
  * @param {"warning" | "critical"} tone
  * @param {Planned[]} letters
  * @param {string} [title]
+ * @param {Child} [footer]
  */
-function messages(tone, letters, title) {
+function messages(tone, letters, title, footer) {
   const groups = grouped(letters, ({ message }) => message);
   const lines = groups.slice(0, MESSAGES_MAX).map(([message, [{ partition, offset }, ...more]]) =>
     div(`Partition ${partition}, offset ${offset}`, more.length > 0 && ` and ${count(more.length)} more`, `: ${message}`));
-  return (title ? letters : lines).length > 0 && notice(tone, title && strong(title), lines, groups.length > MESSAGES_MAX && "…");
+  return (title ? letters : lines).length > 0 && notice(tone, title && strong(title), lines, groups.length > MESSAGES_MAX && "…", footer);
+}
+
+/** @param {Planned[]} letters */
+function positions(letters) {
+  const lines = grouped(letters, ({ partition }) => String(partition)).map(([partition, own]) =>
+    div(`In partition ${partition}: ${own.length === 1 ? "offset" : "offsets"} ${ranges(own.map(({ offset }) => Number(offset)))}`));
+  return letters.length > 1 && lines;
 }
 
 /**

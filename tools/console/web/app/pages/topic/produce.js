@@ -14,13 +14,14 @@ import { DECODED_NAMES } from "./payload-view.js";
 const SCHEMA = "schema:";
 const SCHEMAS_INTERVAL_MS = 60_000;
 
-/** @param {{ topic: string, partitionCount: number, onClose: () => void }} props */
-export function Produce({ topic, partitionCount, onClose }) {
+/** @param {{ topic: string, topicId: string, partitionCount: number, onClose: () => void }} props */
+export function Produce({ topic, topicId, partitionCount, onClose }) {
   const [values, bind] = useFields({ key: "", keyAs: "utf8", value: "", valueAs: "utf8", headers: "", partition: "" });
   const schemas = useGet("records/schemas", { topic }, SCHEMAS_INTERVAL_MS).data;
   const produce = async () => {
     const produced = await post("records/produce", {
       topic,
+      topicId,
       partition: optionalNumber(values.partition),
       key: values.key === "" ? null : payload(values.key, values.keyAs),
       value: payload(values.value, values.valueAs),
@@ -54,9 +55,9 @@ export function Produce({ topic, partitionCount, onClose }) {
  * @param {string} topic
  * @param {Produced} record
  */
-export function showProduced(topic, { partition, offset }) {
+export function showProduced(topic, { topicId, partition, offset }) {
   const position = `${partition}:${offset}`;
-  location.assign(href(["topics", topic, "records"], { ...(segments()[1] === topic && params()), produced: position, open: position }));
+  location.assign(href(["topics", topic, "records"], { ...(segments()[1] === topic && params()), produced: position, open: position, topicId }));
 }
 
 /**
@@ -66,8 +67,7 @@ export function showProduced(topic, { partition, offset }) {
 function formats(part) {
   /** @type {[string, string][]} */
   const named = (part?.schemas ?? []).map(({ id, format, type }) => [SCHEMA + id, `${DECODED_NAMES[format]} #${id} ${type ?? ""}`.trim()]);
-  const hasSchema = named.length > 0 || Boolean(part?.obstacle);
-  return [["utf8", hasSchema ? "JSON, with the topic's schema" : "Text"], ...named, ["raw", "Raw text"], ["base64", "Base64"]];
+  return [["utf8", named.length > 0 ? "JSON, with the topic's schema" : "Text"], ...named, ["raw", "Raw text"], ["base64", "Base64"]];
 }
 
 /**

@@ -1,7 +1,8 @@
 // The buttons that copy, download, export and produce again: for a key or value, for a record, and for a list.
 
-/** @import { RecordEntry, RecordsQuery } from "../../../types/records.js" */
+/** @import { RecordsQuery } from "../../../types/records.js" */
 /** @import { Format } from "./payload-view.js" */
+/** @import { RecordRow } from "./scan.js" */
 import { Dialog } from "../../components/dialog.js";
 import { actionButton, changeButton, field, numberInput, optionalNumber, textInput, useAction, useFields } from "../../components/fields.js";
 import { toolbar } from "../../components/layout.js";
@@ -21,11 +22,11 @@ import { showProduced } from "./produce.js";
 
 const COPIED_MS = 2000;
 
-/** @param {{ query: RecordsQuery, records: RecordEntry[], hasMore: boolean }} props */
+/** @param {{ query: RecordsQuery, records: RecordRow[], hasMore: boolean }} props */
 export function ListActions({ query, records, hasMore }) {
   const { topic } = query;
   // The list may grow while the dialog is open.
-  const [moving, setMoving] = useState(/** @type {{ letters: RecordEntry[], query?: RecordsQuery } | null} */ (null));
+  const [moving, setMoving] = useState(/** @type {{ letters: RecordRow[], query?: RecordsQuery } | null} */ (null));
   const letters = records.filter(isDeadLetter);
   const lines = () => records.map((record) => recordJson(topic, record)).join("");
   return h(
@@ -38,7 +39,7 @@ export function ListActions({ query, records, hasMore }) {
   );
 }
 
-/** @param {{ topic: string, record: RecordEntry }} props */
+/** @param {{ topic: string, record: RecordRow }} props */
 export function RecordActions({ topic, record }) {
   const [dialog, setDialog] = useState(/** @type {"again" | "back" | null} */ (null));
   const onClose = () => setDialog(null);
@@ -66,7 +67,7 @@ function MoveButton({ label, onClick }) {
 /**
  * Copies a key or value in the format that is shown, and downloads its bytes.
  * @param {string} topic
- * @param {RecordEntry} record
+ * @param {RecordRow} record
  * @param {"key" | "value"} part
  * @param {Format} format
  */
@@ -92,13 +93,14 @@ function SaveButtons({ what, text, save }) {
   return h(Fragment, null, control(`${isCopied ? "Copied" : "Copy"} ${what}`, copyText), control(`Download ${what}`, save), error && failure(error));
 }
 
-/** @param {{ from: string, record: RecordEntry, onClose: () => void }} props */
+/** @param {{ from: string, record: RecordRow, onClose: () => void }} props */
 function ProduceAgain({ from, record, onClose }) {
   const [values, bind] = useFields({ topic: from, partition: "" });
   const topic = trimmed(values.topic);
   const fallback = topic === from ? record.partition : undefined;
   const produce = async () => {
-    const produced = await post("records/resend", { from, record: positionOf(record), topic, partition: optionalNumber(values.partition) ?? fallback });
+    const partition = optionalNumber(values.partition) ?? fallback;
+    const produced = await post("records/resend", { from, fromId: record.topicId, record: positionOf(record), topic, partition });
     onClose();
     showProduced(topic, produced);
   };
@@ -118,15 +120,15 @@ function ProduceAgain({ from, record, onClose }) {
 
 /**
  * @param {string} topic
- * @param {RecordEntry} record
+ * @param {RecordRow} record
  */
 function readWhole(topic, record) {
-  return get("record", { topic, record: positionOf(record) });
+  return get("record", { topic, topicId: record.topicId, record: positionOf(record) });
 }
 
 /**
  * @param {string} topic
- * @param {RecordEntry} record
+ * @param {RecordRow} record
  */
 function fileName(topic, { partition, offset }) {
   return `${topic}-${partition}-${offset}`;

@@ -1,7 +1,8 @@
 // Records as rows that open to show the whole record.
 
-/** @import { BatchError, RecordEntry } from "../../../types/records.js" */
+/** @import { BatchError } from "../../../types/records.js" */
 /** @import { Format } from "./payload-view.js" */
+/** @import { RecordRow } from "./scan.js" */
 import { actionButton, useAction } from "../../components/fields.js";
 import { icon } from "../../components/icon.js";
 import { facts } from "../../components/layout.js";
@@ -20,7 +21,7 @@ const PAYLOAD_BYTES_MAX = 1024 * 1024;
 
 /**
  * @param {string} topic
- * @param {(RecordEntry | BatchError)[]} entries
+ * @param {(RecordRow | BatchError)[]} entries
  * @param {Format} format
  */
 export function recordTable(topic, entries, format) {
@@ -28,7 +29,7 @@ export function recordTable(topic, entries, format) {
   const columns = columnsOf(hasSchemas);
   const rows = entries.map((entry) => {
     const key = `${entry.partition}:${entry.offset}`;
-    if (entry.type === "record") return h(Row, { key, topic, record: entry, format, hasSchemas, isLinked: key === param("open") });
+    if (entry.type === "record") return h(Row, { key: `${entry.topicId} ${key}`, topic, record: entry, format, hasSchemas, isLinked: key === param("open") });
     const place = `Partition ${entry.partition}, offsets ${entry.offset} to ${entry.lastOffset}: `;
     return tr({ key }, td({ colSpan: columns.length, class: "wraps" }, notice("critical", place, entry.message)));
   });
@@ -41,7 +42,7 @@ function columnsOf(hasSchemas) {
   return COLUMNS.filter(([title]) => hasSchemas || title !== "Schema");
 }
 
-/** @param {{ topic: string, record: RecordEntry, format: Format, hasSchemas: boolean, isLinked: boolean }} props */
+/** @param {{ topic: string, record: RecordRow, format: Format, hasSchemas: boolean, isLinked: boolean }} props */
 function Row({ topic, record, format, hasSchemas, isLinked }) {
   const [isOpen, setOpen] = useState(isLinked);
   const { transaction } = record;
@@ -70,17 +71,17 @@ function Row({ topic, record, format, hasSchemas, isLinked }) {
   );
 }
 
-/** @param {{ topic: string, listed: RecordEntry, format: Format }} props */
+/** @param {{ topic: string, listed: RecordRow, format: Format }} props */
 function Details({ topic, listed, format }) {
   const [record, setRecord] = useState(listed);
   const { error, run } = useAction();
-  const { partition, offset, headers, headerCount, transaction } = record;
+  const { topicId, partition, offset, headers, headerCount, transaction } = record;
   const isCut = [record.key, record.value, ...headers.map(({ value }) => value)].some((payload) => payload?.truncated || payload?.decoded?.truncated);
   const loadWhole = async () => {
-    const { entries } = await get("records", { topic, partition, from: "offset", offset, limit: 1, uncommitted: true, maxBytes: PAYLOAD_BYTES_MAX });
+    const { entries } = await get("records", { topic, topicId, partition, from: "offset", offset, limit: 1, uncommitted: true, maxBytes: PAYLOAD_BYTES_MAX });
     const [found] = entries;
     if (found?.type !== "record" || found.offset !== offset) throw new Failure("not_found", "The record can no longer be read.");
-    setRecord(found);
+    setRecord({ ...found, topicId });
   };
   const link = href(["topics", topic, "records"], {
     from: "offset",
@@ -89,6 +90,7 @@ function Details({ topic, listed, format }) {
     uncommitted: transaction === null || transaction === "committed" ? null : "true",
     format: param("format"),
     open: `${partition}:${offset}`,
+    topicId,
   });
   return div(
     { class: "record" },

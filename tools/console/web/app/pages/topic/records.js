@@ -1,6 +1,7 @@
 // A topic's records: the query, which is in the address, and its results.
 
 /** @import { RecordsQuery } from "../../../types/records.js" */
+/** @import { Topic } from "../../../types/topics.js" */
 /** @import { Scan } from "./scan.js" */
 import { actionButton, checkbox, choice, field, numberInput, textInput, timeInput, useFields } from "../../components/fields.js";
 import { card, switcher } from "../../components/layout.js";
@@ -8,7 +9,9 @@ import { badge, bar, inline } from "../../components/marks.js";
 import { empty, failure, loading, notice, warnings } from "../../components/notice.js";
 import { bytes, count, dateTime, plural, ranges } from "../../lib/format.js";
 import { choiceParam, hrefWith, numberParam, param } from "../../lib/location.js";
+import { trimmed } from "../../lib/text.js";
 import { a, button, div, form, h, span, useLayoutEffect, useState } from "../../lib/view.js";
+import { useRemaining } from "./deleted-rows.js";
 import { undecodedNotice } from "./payload-view.js";
 import { ListActions } from "./record-actions.js";
 import { recordTable } from "./record-table.js";
@@ -17,9 +20,13 @@ import { useScan } from "./scan.js";
 const STARTS = /** @type {const} */ (["newest", "oldest", "offset", "time", "live"]);
 const FORMATS = /** @type {const} */ (["json", "text", "hex"]);
 const FORMAT_NAMES = { json: "JSON", text: "Text", hex: "Hex" };
+const FILTER_NAMES = { key: "Key contains", header: "Header", field: "Field", text: "Anything contains" };
+/** The parameters that point to one record. */
+const NO_RECORD = { open: null, produced: null, topicId: null };
 
-/** @param {{ topic: string, partitionCount: number }} props */
-export function Records({ topic, partitionCount }) {
+/** @param {{ details: Topic }} props */
+export function Records({ details }) {
+  const topic = details.name;
   const from = choiceParam("from", STARTS);
   /** @type {RecordsQuery} */
   const query = {
@@ -41,11 +48,32 @@ export function Records({ topic, partitionCount }) {
   const shown = produced ? { topic, from: "offset", partition: Number(produced[1]), offset: produced[2] } : query;
   // Submitting an unchanged query reads the records again.
   const [repeats, setRepeats] = useState(0);
+  const onRepeat = () => setRepeats(repeats + 1);
   return div(
     { class: "stack" },
-    h(QueryForm, { query, partitionCount, onRepeat: () => setRepeats(repeats + 1) }),
-    produced && notice("info", "Showing the record that you produced. ", a({ href: hrefWith({ produced: null, open: null }) }, "Back to the search")),
-    h(Results, { key: `${repeats} ${JSON.stringify(shown)}`, query: shown }),
+    h(QueryForm, { query, partitionCount: details.partitions.total, onRepeat }),
+    paddingHint(shown),
+    h(Results, { key: `${repeats} ${param("topicId")} ${JSON.stringify(shown)}`, details, query: shown, isProduced: produced !== null, onRepeat }),
+  );
+}
+
+/**
+ * Keys and values may begin or end with a space, so a filter is taken as it is typed.
+ * @param {RecordsQuery} query
+ */
+function paddingHint(query) {
+  /** @type {(text: string | undefined, trim: (part: string) => string) => string | undefined} Trims a name and its value. */
+  const aroundOperator = (text, trim) => text?.replace(/^([^=~]*)([=~]?)(.*)$/s, (_, name, sign, value) => trim(name) + sign + trim(value));
+  const { key, text, header, field: condition } = query;
+  // The node ignores plain spaces in a condition.
+  const typed = { key, text, header, field: aroundOperator(condition, (part) => part.trim()) };
+  const bare = { key: key && trimmed(key), text: text && trimmed(text), header: aroundOperator(header, trimmed), field: aroundOperator(condition, trimmed) };
+  const padded = /** @type {(keyof typeof bare)[]} */ (Object.keys(bare)).filter((name) => bare[name] !== typed[name]);
+  const without = hrefWith(Object.fromEntries(padded.map((name) => [name, bare[name]])));
+  return padded.length > 0 && notice(
+    "info",
+    `The text in ${padded.map((name) => FILTER_NAMES[name]).join(" and ")} starts or ends with a space or an invisible character, which must match too. `,
+    a({ href: without }, "Search without it"),
   );
 }
 
@@ -82,8 +110,7 @@ function QueryForm({ query, partitionCount, onRepeat }) {
       time: values.from === "time" ? Math.max(0, new Date(values.time).getTime()) : null,
       ignoreCase: ignoresCase ? "true" : null,
       uncommitted: isUncommitted ? "true" : null,
-      open: null,
-      produced: null,
+      ...NO_RECORD,
     });
     if (next === hrefWith({ open: null })) onRepeat();
     location.assign(next);
@@ -110,13 +137,22 @@ function QueryForm({ query, partitionCount, onRepeat }) {
   );
 }
 
-/** @param {{ query: RecordsQuery }} props */
-function Results({ query }) {
+/** @param {{ details: Topic, query: RecordsQuery, isProduced: boolean, onRepeat: () => void }} props */
+function Results({ details, query, isProduced, onRepeat }) {
   const isLive = query.from === "live";
   const { scan, error, isRunning, toggle } = useScan(query);
   const isSearching = isRunning && !isLive && isSearch(query) && Boolean(scan?.cursor);
   const format = choiceParam("format", FORMATS);
-  const records = scan?.entries.filter((entry) => entry.type === "record") ?? [];
+  const entries = useRemaining(details, scan);
+  const deletedCount = (scan?.entries.length ?? 0) - entries.length;
+  const records = entries.filter((entry) => entry.type === "record");
+  const isRecreated = scan !== undefined && scan.topicId !== (param("topicId") ?? scan.topicId);
+  const back = a({ href: hrefWith(NO_RECORD) }, isProduced ? "Back to the search" : "Show the new topic's records");
+  const isMissing = scan !== undefined && !isSearch(query) && lacksRecord(query, scan, entries);
+  if (isRecreated || (isProduced && isMissing)) {
+    const cause = isRecreated ? "The topic was deleted and created again." : "It has been deleted since.";
+    return notice("warning", `The record that you ${isProduced ? "produced" : "are looking for"} is gone. ${cause} `, back);
+  }
   const unread = scan?.unreadPartitions ?? [];
   const actions = [
     isLive && actionButton(isRunning ? "Pause" : "Resume", toggle, "small"),
@@ -128,18 +164,23 @@ function Results({ query }) {
   const none = isLive ? "Waiting for new records…" : scan?.cursor ? `No ${isSearch(query) ? "match" : "record"} so far.` : "No records found.";
   return div(
     { class: "stack", "aria-busy": !scan && !error },
+    isProduced && scan && notice("info", "Showing the record that you produced. ", back),
     error && failure(error),
+    deletedCount > 0 &&
+      notice("warning", `Not shown: ${plural(deletedCount, "record")} that the topic no longer has. `, actionButton("Load again", onRepeat, "small")),
+    scan && !scan.isOrderFinal && entries.length > 0 &&
+      notice("warning", `The order is not final. What has not been ${isSearch(query) ? "searched" : "read"} yet may have ${query.from === "newest" ? "newer" : "older"} records than these.`),
     unread.length > 0 && notice("warning", `${unread.length > 1 ? "Partitions" : "Partition"} ${ranges(unread)} could not be ${isSearch(query) ? "searched" : "read"}.`),
     scan && warnings(scan.warnings),
     scan?.filterDoubt && records.length === 0 && notice("warning", scan.filterDoubt),
     undecodedNotice(scan?.decodeError),
-    scan && lacksLinkedRecord(query, scan) &&
+    isMissing && param("open") === `${query.partition}:${query.offset}` &&
       notice("warning", `Partition ${query.partition} has no record to show at offset ${query.offset}. Retention or compaction may have deleted it.`),
     scan && scan.unstableRecords > 0 &&
       notice("info", `An open transaction holds back ${plural(scan.unstableRecords, "offset")}. Select Uncommitted to read them.`),
     (scan || !error) && card(
       { title: "Records", note, actions },
-      !scan ? loading() : scan.entries.length === 0 ? empty(none) : recordTable(query.topic, scan.entries, format),
+      !scan ? loading() : entries.length === 0 ? empty(none) : recordTable(query.topic, entries, format),
       scan && div(
         { class: "table-footer" },
         span(
@@ -174,14 +215,13 @@ function progress({ passedOffsets, remainingOffsets, unreadPartitions }, isRunni
 }
 
 /**
- * Whether the address links to one record, and the scan has passed its offset without finding it.
+ * Whether the scan has passed the offset at which it started without finding a record there.
  * @param {RecordsQuery} query
  * @param {Scan} scan
+ * @param {Scan["entries"]} entries Those that still exist.
  */
-function lacksLinkedRecord(query, scan) {
-  const { partition, offset } = query;
-  if (param("open") !== `${partition}:${offset}` || isSearch(query) || scan.isTrimmed) return false;
-  const [first] = scan.entries;
+function lacksRecord({ offset }, scan, [first]) {
+  if (scan.isTrimmed) return false;
   if (first) return first.type === "record" && first.offset !== offset;
-  return scan.cursor === null && scan.unstableRecords === 0 && scan.warnings.length === 0;
+  return scan.entries.length > 0 || (scan.cursor === null && scan.unstableRecords === 0 && scan.warnings.length === 0);
 }

@@ -1,11 +1,13 @@
 // Reads the records of one query: until a page of them is found or the user stops it, or continuously if it is live.
 
-/** @import { Records, RecordsQuery } from "../../../types/records.js" */
+/** @import { BatchError, RecordEntry, Records, RecordsQuery } from "../../../types/records.js" */
 import { Failure, get } from "../../lib/api.js";
 import { poll } from "../../lib/poll.js";
+import { byTime } from "../../lib/record-order.js";
 import { useLayoutEffect, useRef, useState } from "../../lib/view.js";
 
-/** @typedef {Records & { isTrimmed: boolean }} Scan All responses so far. */
+/** @typedef {RecordEntry & { topicId: string }} RecordRow Every action on a row names the id of the topic that it was read from. */
+/** @typedef {Omit<Records, "entries"> & { entries: (RecordRow | BatchError)[], isTrimmed: boolean }} Scan All responses so far. */
 
 const LIVE_INTERVAL_MS = 1000;
 const LIVE_ROWS_MAX = 200;
@@ -30,7 +32,7 @@ export function useScan(query) {
     try {
       const page = await get("records", { ...query, limit, cursor: scan.current?.cursor ?? undefined }, signal);
       if (signal.aborted) return null;
-      scan.current = merge(page.isRecreated ? undefined : scan.current, page, isLive);
+      scan.current = merge(page.isRecreated ? undefined : scan.current, page, query.from);
       setState({ scan: scan.current });
       return page;
     } catch (thrown) {
@@ -63,18 +65,23 @@ export function useScan(query) {
 /**
  * @param {Scan | undefined} scan
  * @param {Records} page
- * @param {boolean} isLive Live records are shown newest first.
+ * @param {RecordsQuery["from"]} from Live records are shown newest first.
  * @returns {Scan}
  */
-function merge(scan, page, isLive) {
+function merge(scan, page, from) {
+  const isLive = from === "live";
   const earlier = scan?.entries ?? [];
-  const all = isLive ? [...page.entries.toReversed(), ...earlier] : [...earlier, ...page.entries];
-  const entries = isLive ? all.slice(0, LIVE_ROWS_MAX) : all.slice(-ROWS_MAX);
+  const added = page.entries.map((entry) => ({ ...entry, topicId: page.topicId }));
+  const all = isLive ? [...added.toReversed(), ...earlier] : [...earlier, ...added];
+  const entries = isLive ? all.slice(0, LIVE_ROWS_MAX) : byTime(all.slice(-ROWS_MAX), from === "newest" ? "newest" : "oldest");
+  // What is still to come belongs after a page whose order is final, but may belong before earlier rows that sort after it.
+  const isOrderFinal = added.length === 0 ? (scan?.isOrderFinal ?? true) : page.isOrderFinal && (scan?.isOrderFinal !== false || entries.at(-1) === added.at(-1));
   // A partition that an earlier page could not read may be missing from the list until the scan is complete.
   const warnings = isLive || page.cursor === null ? page.warnings : [...(scan?.warnings ?? []), ...page.warnings];
   return {
     ...page,
     entries,
+    isOrderFinal: isLive || page.cursor === null || isOrderFinal,
     warnings: [...new Map(warnings.map((warning) => [warning.message, warning])).values()],
     isTrimmed: scan?.isTrimmed === true || entries.length < all.length,
     scannedRecords: (scan?.scannedRecords ?? 0) + page.scannedRecords,

@@ -9,11 +9,11 @@ import { bytes, plural } from "../../lib/format.js";
 import { href } from "../../lib/location.js";
 import { h, p } from "../../lib/view.js";
 
-/** @param {{ topic: string, onClose: () => void }} props */
-export function EmptyTopic({ topic, onClose }) {
+/** @param {{ topic: string, topicId: string, onClose: () => void }} props */
+export function EmptyTopic({ topic, topicId, onClose }) {
   /** @param {string} confirm */
   const empty = async (confirm) => {
-    await post("topics/empty", { name: topic, confirm });
+    await post("topics/empty", { name: topic, topicId, confirm });
     onClose();
     location.assign(href(["topics", topic, "partitions"]));
   };
@@ -21,8 +21,8 @@ export function EmptyTopic({ topic, onClose }) {
   return h(Dialog, { title: "Empty topic", body, submit: "Delete all records", confirm: topic, onSubmit: empty, onClose });
 }
 
-/** @param {{ topic: Topic, onClose: () => void }} props */
-export function ChangeReplication({ topic: { name, replicationFactor, sizeBytes }, onClose }) {
+/** @param {{ topic: Topic, topicId: string, onClose: () => void }} props */
+export function ChangeReplication({ topic: { name, replicationFactor, sizeBytes }, topicId, onClose }) {
   const [{ factor }, bind] = useFields({ factor: String(replicationFactor) });
   const added = factor === "" ? 0 : Number(factor) - replicationFactor;
   return h(Dialog, {
@@ -34,7 +34,7 @@ export function ChangeReplication({ topic: { name, replicationFactor, sizeBytes 
     ],
     submit: "Change",
     confirm: name,
-    onSubmit: (confirm) => post("topics/replicate", { name, replicationFactor: Number(factor), confirm }).then(onClose),
+    onSubmit: (confirm) => post("topics/replicate", { name, topicId, replicationFactor: Number(factor), confirm }).then(onClose),
     onClose,
   });
 }

@@ -31,6 +31,10 @@ export function Topic({ name, tab: requested }) {
   const [dialog, setDialog] = useState(/** @type {"produce" | "grow" | "replicate" | "empty" | "delete" | null} */ (null));
   const onClose = () => setDialog(null);
   const { data } = topic;
+  // A dialog changes only the topic for which it was opened.
+  const openedId = useRef("");
+  if (dialog === null) openedId.current = data?.id ?? "";
+  const topicId = openedId.current;
   const firstId = useRef(data?.id);
   firstId.current ??= data?.id;
   const isRecreated = data !== undefined && data.id !== firstId.current;
@@ -54,16 +58,16 @@ export function Topic({ name, tab: requested }) {
     loaded(topic, (shown) => [warnings(exceptDenied(shown.warnings)), figures(shown, load)]),
     data && [
       switcher("tabs", "Topic", tabs.map((to) => [sentence(to), href(["topics", name, to]), to === tab])),
-      tab === "records" && h(Records, { topic: name, partitionCount }),
+      tab === "records" && h(Records, { details: data }),
       tab === "partitions" && partitions(data, may("READ")),
       tab === "groups" && h(GroupList, { topic: name }),
-      tab === "configs" && h(Configs, { topic: name, configs: data.configs, mayEdit: may("ALTER_CONFIGS") }),
+      tab === "configs" && h(Configs, { topic: name, topicId: data.id, configs: data.configs, mayEdit: may("ALTER_CONFIGS") }),
     ],
-    dialog === "produce" && h(Produce, { topic: name, partitionCount, onClose }),
-    dialog === "grow" && h(AddPartitions, { topic: name, partitionCount, onClose }),
-    dialog === "replicate" && data && h(ChangeReplication, { topic: data, onClose }),
-    dialog === "empty" && h(EmptyTopic, { topic: name, onClose }),
-    dialog === "delete" && h(DeleteTopic, { topic: name, onClose }),
+    dialog === "produce" && h(Produce, { topic: name, topicId, partitionCount, onClose }),
+    dialog === "grow" && h(AddPartitions, { topic: name, topicId, partitionCount, onClose }),
+    dialog === "replicate" && data && h(ChangeReplication, { topic: data, topicId, onClose }),
+    dialog === "empty" && h(EmptyTopic, { topic: name, topicId, onClose }),
+    dialog === "delete" && h(DeleteTopic, { topic: name, topicId, onClose }),
   );
 }
 
