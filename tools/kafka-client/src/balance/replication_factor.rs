@@ -10,7 +10,8 @@ use std::collections::BTreeMap;
 
 /// The new replicas of the partitions that change, for `admin::replicas::reassign`. They are spread
 /// evenly over the racks, then over the brokers. Offline replicas are removed first, and lagging ones first
-/// among equally full racks. Drained brokers stay last. Disk space and `min.insync.replicas` are not considered.
+/// among equally full racks. Drained brokers stay last. Disk space and `min.insync.replicas` are not
+/// considered.
 pub fn with_replication_factor(
     snapshot: &Snapshot,
     topic: &str,

@@ -2,7 +2,8 @@
 //!
 //! Each of them saves the order from before the first, and a restore applies that order with the brokers that
 //! are still drained at the end. Every step brings the saved orders into line first: a topic may be newer
-//! than a drain or have another replication factor, and 0.8.0 saved the order that the previous drain had left.
+//! than a drain or have another replication factor, and 0.8.0 saved the order that the previous drain had
+//! left.
 
 use super::{DrainFile, file_name, has_replicas, is_obsolete, merge, record, resized, save};
 use crate::admin::offsets::PartitionName;
