@@ -73,16 +73,6 @@ impl Logged for Moved {
     }
 }
 
-/// For a handler that builds its JSON by hand.
-impl Logged for Value {
-    fn outcome(&self) -> Outcome {
-        Outcome {
-            stopped_by: self["failure"]["code"].as_str().map(str::to_owned),
-            moved: self["moved"].as_array().map(|moved| moved.iter().map(|it| text("", it)).collect()),
-        }
-    }
-}
-
 /// The `result` field.
 pub fn result<'a>(result: Result<&'a Outcome, &Failure>) -> &'a str {
     match result {

@@ -3,6 +3,7 @@
 //! Invariant: the client gets no key store file, no JAAS file and no config provider, so only the form
 //! decides its principal.
 
+use crate::api::field::{self, Field};
 use crate::call::{Failure, Kind};
 use crate::config::Listener;
 use base64::Engine;
@@ -11,6 +12,7 @@ use metadata::config::Props;
 use security::jaas::Entry;
 use security::sasl::Mechanism;
 use security::sasl::classes::STRIMZI_LOGIN;
+use serde::Deserialize;
 use serde_json::Value;
 use std::time::{Duration, SystemTime};
 
@@ -21,6 +23,23 @@ pub const CHAIN: &str = "ssl.keystore.certificate.chain";
 const FIELD_SIZE_MAX: usize = 16 << 10;
 const PEM_SIZE_MAX: usize = 32 << 10;
 const PACKAGE: &str = "org.apache.kafka.common.security";
+
+/// The fields of every kind of `api::session::SignIn`.
+#[derive(Deserialize)]
+struct Form {
+    mechanism: Field<String>,
+    username: Field<String>,
+    password: Field<String>,
+    token: Field<String>,
+    pem: Field<String>,
+}
+
+/// What the console reads of a JWT.
+#[derive(Deserialize)]
+struct Claims {
+    sub: Field<String>,
+    exp: Field<f64>,
+}
 
 /// The properties to connect to the listener, without credentials. `trusted` are certificates in PEM.
 pub fn transport(listener: &Listener, trusted: Option<String>) -> Props {
@@ -33,10 +52,14 @@ pub fn transport(listener: &Listener, trusted: Option<String>) -> Props {
     props.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()
 }
 
-/// The name to show, and the SASL properties. `form` is the `SignIn` of `api/session.rs`.
+/// The name to show, and the SASL properties.
 pub fn credentials(form: &Value, offered: &[Mechanism]) -> Result<(String, Props), Failure> {
-    let field = |name: &str| checked_field(name, form[name].as_str().unwrap_or_default());
-    let mechanism = Mechanism::by_name(field("mechanism")?).filter(|it| offered.contains(it));
+    let form: Form = field::read(form);
+    let field = |name, field: Field<String>| {
+        checked_field(name, &field.valid().unwrap_or_default()).map(str::to_owned)
+    };
+    let mechanism =
+        Mechanism::by_name(&field("mechanism", form.mechanism)?).filter(|it| offered.contains(it));
     let mechanism =
         mechanism.ok_or_else(|| Failure::invalid("The listener does not offer this mechanism."))?;
     let mut props = Props::from([("sasl.mechanism".to_owned(), mechanism.name().to_owned())]);
@@ -45,7 +68,8 @@ pub fn credentials(form: &Value, offered: &[Mechanism]) -> Result<(String, Props
             let why = "Tokens cannot be used here, because the node's environment sets oauth.access.token.";
             return Err(Failure::unavailable(why));
         }
-        let token = checked_field("token", field("token")?.trim())?;
+        let token = field("token", form.token)?;
+        let token = checked_field("token", token.trim())?;
         props.insert("sasl.login.callback.handler.class".to_owned(), STRIMZI_LOGIN.to_owned());
         let entry =
             format!("oauthbearer.OAuthBearerLoginModule required oauth.access.token={}", quoted(token));
@@ -53,8 +77,8 @@ pub fn credentials(form: &Value, offered: &[Mechanism]) -> Result<(String, Props
     } else {
         let module =
             if mechanism == Mechanism::Plain { "plain.PlainLoginModule" } else { "scram.ScramLoginModule" };
-        let name = field("username")?;
-        let password = field("password")?;
+        let name = &field("username", form.username)?;
+        let password = &field("password", form.password)?;
         (
             name.to_owned(),
             format!("{module} required username={} password={}", quoted(name), quoted(password)),
@@ -83,8 +107,9 @@ pub fn shortened(failure: Failure, has_token: bool) -> Failure {
 
 /// The key store properties from a form with a private key and its certificate chain in PEM.
 pub fn key_store(form: &Value) -> Result<Props, Failure> {
-    let pem =
-        form["pem"].as_str().filter(|pem| form["mechanism"] == CERTIFICATE && pem.len() <= PEM_SIZE_MAX);
+    let form: Form = field::read(form);
+    let is_certificate = form.mechanism.valid().is_some_and(|name| name == CERTIFICATE);
+    let pem = form.pem.valid().filter(|pem| is_certificate && pem.len() <= PEM_SIZE_MAX);
     let pem = pem.ok_or_else(|| {
         Failure::invalid("The listener needs a client certificate and its key, in at most 32 KiB of PEM.")
     })?;
@@ -120,28 +145,34 @@ fn has_token_in_environment() -> bool {
 pub fn token_expiry(props: &Props) -> Option<SystemTime> {
     let entry = Entry::parse(props.get("sasl.jaas.config")?).ok()?;
     let token = str::from_utf8(entry.options.get("oauth.access.token")?.expose()).ok()?;
-    let seconds = claims_of(token)?["exp"].as_f64()?;
+    let seconds = claims_of(token)?.exp.valid()?;
     SystemTime::UNIX_EPOCH.checked_add(Duration::try_from_secs_f64(seconds).ok()?)
 }
 
 /// For display only: the broker validates the token and derives the principal.
 fn subject_of(token: &str) -> Option<String> {
-    claims_of(token)?["sub"].as_str().map(str::to_owned)
+    claims_of(token)?.sub.valid()
 }
 
-fn claims_of(token: &str) -> Option<Value> {
+fn claims_of(token: &str) -> Option<Claims> {
     serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?.trim_end_matches('=')).ok()?).ok()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::session::SignIn;
+    use crate::api::to_json;
     use serde_json::json;
 
     #[test]
     fn a_password_cannot_add_jaas_options() {
         let password = r#"a\" tokenauth="true"; ${env:HOME} \"#;
-        let form = json!({"mechanism": "PLAIN", "username": "b'\"", "password": password});
+        let form = to_json(&SignIn::Password {
+            mechanism: "PLAIN".into(),
+            username: "b'\"".into(),
+            password: password.into(),
+        });
         let (_, props) = credentials(&form, &[Mechanism::Plain]).unwrap();
         let options = Entry::parse(&props["sasl.jaas.config"]).unwrap().options;
         let options: Vec<_> = options.iter().map(|(key, value)| (key.as_str(), value.expose())).collect();

@@ -1,7 +1,8 @@
 //! Users, ACLs and quotas, and their changes.
 
+use super::field::Field;
 use super::lists::{Page, Warning};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 #[cfg(test)]
 use std::collections::BTreeMap;
 
@@ -108,15 +109,14 @@ pub struct DeleteAcl {
 }
 
 /// An existing user needs `confirm`, and gets the password for its other mechanism too.
-#[cfg(test)]
-#[derive(ts_rs::TS)]
-#[ts(optional_fields)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(optional_fields))]
 pub struct SetUser {
-    pub name: String,
-    pub password: String,
-    pub mechanism: String,
-    pub iterations: Option<i32>,
-    pub confirm: Option<String>,
+    pub name: Field<String>,
+    pub password: Field<String>,
+    pub mechanism: Field<String>,
+    pub iterations: Option<Field<i32>>,
+    pub confirm: Option<Field<String>>,
 }
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
 //! What the responses about the cluster share: pages of rows, warnings, and offsets.
 
-use serde::Serialize;
+use super::field::Field;
 use serde::Serializer;
+use serde::{Deserialize, Serialize};
 
 /// A 64-bit integer in decimal. It is a string, because a JavaScript number cannot hold every one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,11 +71,11 @@ pub struct TopicPartitions {
 pub struct Empty {}
 
 /// `confirm` is the name as the user typed it. The change is rejected if it differs.
-#[cfg(test)]
-#[derive(ts_rs::TS)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub struct ConfirmedName {
-    pub name: String,
-    pub confirm: String,
+    pub name: Field<String>,
+    pub confirm: Field<String>,
 }
 
 impl Serialize for Int64 {

@@ -1,19 +1,20 @@
 //! Drains and restores of brokers.
 
-use serde::Serialize;
+use super::field::Field;
+use serde::{Deserialize, Serialize};
 
-#[cfg(test)]
-#[derive(ts_rs::TS)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub struct DrainBroker {
-    pub broker: i32,
+    pub broker: Field<i32>,
     /// The broker's id.
-    pub confirm: String,
+    pub confirm: Field<String>,
 }
 
-#[cfg(test)]
-#[derive(ts_rs::TS)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub struct RestoreBroker {
-    pub broker: i32,
+    pub broker: Field<i32>,
 }
 
 /// The drained brokers, and this node's drains and restores. It needs Describe on the cluster.

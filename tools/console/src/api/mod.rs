@@ -10,12 +10,14 @@
 //!   and `maintenance` are never cached, and a change drops what is.
 //!
 //! Only what another node or a command reads derives `Deserialize`, which is slow to compile. The writer may
-//! run another release, so a missing field has its default. Most types of requests exist only for the page:
-//! a route validates each field itself, to tell the user which one is wrong.
+//! run another release, so a missing field has its default. A route validates each field of its request
+//! itself, to tell the user which one is wrong: as a `Field`, or else the request's type exists only for the
+//! page.
 
 pub mod access;
 pub mod balancer;
 pub mod broker;
+pub mod field;
 pub mod groups;
 pub mod latency;
 pub mod lists;

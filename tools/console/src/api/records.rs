@@ -1,9 +1,10 @@
 //! Searching, reading and producing records, and moving dead letters back to their topic.
 
+use super::field::Field;
 use super::lists::{Int64, Warning};
 use super::schemas::DecodedFormat;
 use super::session::ApiError;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 #[cfg(test)]
 #[derive(ts_rs::TS)]
@@ -100,7 +101,7 @@ pub enum Stop {
 #[cfg_attr(test, derive(ts_rs::TS))]
 #[serde(untagged)]
 pub enum Entry {
-    Record(RecordEntry),
+    Record(Box<RecordEntry>),
     Error(BatchError),
 }
 
@@ -265,45 +266,43 @@ pub struct WholeRecord {
     pub header_count: usize,
 }
 
-#[cfg(test)]
-#[derive(ts_rs::TS)]
-#[ts(rename_all = "camelCase", optional_fields)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(optional_fields))]
+#[serde(rename_all = "camelCase")]
 pub struct Produce {
-    pub topic: String,
+    pub topic: Field<String>,
     /// The request fails with `conflict` if the topic has another id.
-    pub topic_id: Option<String>,
+    pub topic_id: Option<Field<String>>,
     /// Without it, the key chooses one as in the Java client.
-    pub partition: Option<i32>,
-    #[ts(optional = false)]
-    pub key: Option<PayloadInput>,
-    #[ts(optional = false)]
-    pub value: Option<PayloadInput>,
-    pub headers: Option<Vec<HeaderInput>>,
+    pub partition: Option<Field<i32>>,
+    #[cfg_attr(test, ts(optional = false))]
+    pub key: Option<Field<PayloadInput>>,
+    #[cfg_attr(test, ts(optional = false))]
+    pub value: Option<Field<PayloadInput>>,
+    pub headers: Option<Field<Vec<Field<HeaderInput>>>>,
 }
 
-#[cfg(test)]
-#[derive(ts_rs::TS)]
-#[ts(optional_fields)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(optional_fields))]
 pub struct HeaderInput {
-    pub name: String,
-    #[ts(optional = false)]
-    pub value: Option<PayloadInput>,
+    pub name: Field<String>,
+    #[cfg_attr(test, ts(optional = false))]
+    pub value: Option<Field<PayloadInput>>,
 }
 
 /// If the topic's keys or values have a schema, `utf8` is JSON that is encoded with it, or with the `schema`
 /// of this id. `raw` is always text.
-#[cfg(test)]
-#[derive(ts_rs::TS)]
-#[ts(optional_fields)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(optional_fields))]
 pub struct PayloadInput {
-    pub encoding: InputEncoding,
-    pub schema: Option<String>,
-    pub data: String,
+    pub encoding: Field<InputEncoding>,
+    pub schema: Option<Field<String>>,
+    pub data: Field<String>,
 }
 
-#[cfg(test)]
-#[derive(ts_rs::TS)]
-#[ts(rename_all = "snake_case")]
+#[derive(PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+#[serde(rename_all = "snake_case")]
 pub enum InputEncoding {
     Utf8,
     Raw,
@@ -320,17 +319,17 @@ pub struct Produced {
 }
 
 /// Writes a record of `from` to `topic`. Without `partition`, the key chooses it.
-#[cfg(test)]
-#[derive(ts_rs::TS)]
-#[ts(rename_all = "camelCase", optional_fields)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(optional_fields))]
+#[serde(rename_all = "camelCase")]
 pub struct Resend {
-    pub from: String,
+    pub from: Field<String>,
     /// The request fails with `conflict` if `from` has another id.
-    pub from_id: String,
+    pub from_id: Field<String>,
     /// `PARTITION:OFFSET`.
-    pub record: String,
-    pub topic: String,
-    pub partition: Option<i32>,
+    pub record: Field<String>,
+    pub topic: Field<String>,
+    pub partition: Option<Field<i32>>,
 }
 
 #[cfg(test)]
@@ -360,14 +359,17 @@ pub struct LetterPreview {
     pub message: Option<String>,
 }
 
-#[cfg(test)]
-#[derive(ts_rs::TS)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+#[serde(rename_all = "camelCase")]
 pub struct MoveBack {
-    #[ts(flatten)]
-    pub letters: PreviewMove,
-    pub topic: String,
+    /// These three are as in the preview.
+    pub from: Field<String>,
+    pub from_id: Field<String>,
+    pub records: Field<String>,
+    pub topic: Field<String>,
     /// Repeats `topic`.
-    pub confirm: String,
+    pub confirm: Field<String>,
 }
 
 #[derive(Serialize)]

@@ -28,11 +28,6 @@ impl<Response: Serialize> Route<Response> {
     ) -> Option<Result<Value, Failure>> {
         self.matches(call).then(|| handler().map(|response| super::to_json(&response)))
     }
-
-    /// For a handler that builds its JSON by hand.
-    pub(crate) fn untyped(self) -> Route<Value> {
-        Route { method: self.method, path: self.path, response: PhantomData }
-    }
 }
 
 macro_rules! routes {

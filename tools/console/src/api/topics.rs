@@ -1,9 +1,10 @@
 //! Topics, their partitions and configs, and their changes.
 
+use super::field::Field;
 #[cfg(test)]
 use super::lists::PageQuery;
 use super::lists::{Int64, Page, Warning};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 #[cfg(test)]
 use std::collections::BTreeMap;
 
@@ -159,15 +160,15 @@ pub struct ConfigureTopic {
 }
 
 /// The response comes when the reassignments have started.
-#[cfg(test)]
-#[derive(ts_rs::TS)]
-#[ts(rename_all = "camelCase")]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+#[serde(rename_all = "camelCase")]
 pub struct Replicate {
-    pub name: String,
+    pub name: Field<String>,
     /// The request fails with `conflict` if the topic has another id.
-    pub topic_id: String,
-    pub confirm: String,
-    pub replication_factor: i16,
+    pub topic_id: Field<String>,
+    pub confirm: Field<String>,
+    pub replication_factor: Field<i32>,
 }
 
 /// `confirm` is the name as the user typed it.

@@ -4,16 +4,18 @@
 
 use super::context::{Context, is_internal};
 use super::log_dirs::{Log, LogDirs};
-use super::overview::{with_log_dirs, with_short_timeout};
+use super::overview::{summary, with_log_dirs, with_short_timeout};
 use super::page::{Page, choice, known};
 use super::topics::config;
-use super::warnings::{Warnings, warning};
+use super::warnings::Warnings;
+use crate::api::broker::{self as api, BrokerConfigs, BrokerDetails, ReplicaState};
+use crate::api::lists::Warning;
+use crate::api::problems::Problem;
 use crate::call::{Call, Failure};
 use kafka_client::admin::configs::Resource;
 use kafka_client::cluster::Partition;
 use kafka_client::health::brokers::{self, Broker, State};
-use kafka_client::health::{problems, report};
-use serde_json::{Value, json};
+use kafka_client::health::problems;
 
 struct Replica<'a> {
     topic: &'a str,
@@ -22,16 +24,7 @@ struct Replica<'a> {
     log: Option<Log>,
 }
 
-/// The worst state sorts first.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum ReplicaState {
-    Offline,
-    OutOfSync,
-    Leader,
-    Follower,
-}
-
-pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn get(call: &Call, context: &mut Context<'_>) -> Result<BrokerDetails, Failure> {
     let page = Page::of(call)?;
     let sort = choice(call, "sort", &["state", "name", "size"])?;
     let id = call.required("id")?;
@@ -50,14 +43,8 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let is_current = context.is_current(&dirs, &mut warnings)?;
     let count = |state| is_current.then(|| replicas.iter().filter(|replica| replica.state == state).count());
     let software = context.software(&connections, &[])?;
-    let mut response = json!(report::Broker::new(id, broker, &software));
-    response["logDirsError"] = dirs.brokers.get(&id).and_then(|dirs| dirs.as_ref().err()).map(warning).into();
-    response["offlineCount"] = count(ReplicaState::Offline).into();
-    response["outOfSyncCount"] = count(ReplicaState::OutOfSync).into();
-    response["problems"] =
-        json!(Vec::from_iter(problems::of_broker(id, broker).iter().map(report::Problem::new)));
-    response["warnings"] = warnings.to_json();
-    response["configs"] = configs(id, broker, context);
+    let offline_count = count(ReplicaState::Offline);
+    let out_of_sync_count = count(ReplicaState::OutOfSync);
 
     replicas.retain(|replica| page.matches(replica.topic));
     match sort {
@@ -65,16 +52,26 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         "size" => replicas.sort_by_key(|replica| replica.log.map(|log| log.size_bytes)),
         _ => {}
     }
-    response["replicas"] = page.to_json(replicas, |replica| replica.to_json(&dirs));
-    Ok(response)
+    Ok(BrokerDetails {
+        summary: summary(id, broker, &software),
+        log_dirs_error: dirs.brokers.get(&id).and_then(|dirs| dirs.as_ref().err()).map(Warning::from),
+        problems: problems::of_broker(id, broker).into_iter().map(Problem::from).collect(),
+        offline_count,
+        out_of_sync_count,
+        warnings: warnings.list(),
+        replicas: page.rows(replicas, |replica| replica.row(&dirs)),
+        configs: configs(id, broker, context),
+    })
 }
 
 /// Only a broker itself describes its configs. Any other knows the dynamic defaults of the cluster.
-fn configs(id: i32, broker: &Broker, context: &mut Context<'_>) -> Value {
+fn configs(id: i32, broker: &Broker, context: &mut Context<'_>) -> BrokerConfigs {
     let name = if broker.state == State::Up { id.to_string() } else { String::new() };
     match with_short_timeout(context.cluster(), |it| it.describe_configs(Resource::Broker, &name, false)) {
-        Ok(entries) => json!({"rows": Vec::from_iter(entries.iter().map(config)), "error": null}),
-        Err(exception) => json!({"rows": [], "error": warning(&exception.into())}),
+        Ok(entries) => BrokerConfigs { rows: entries.iter().map(config).collect(), error: None },
+        Err(exception) => {
+            BrokerConfigs { rows: Vec::new(), error: Some(Warning::from(&Failure::from(exception))) }
+        }
     }
 }
 
@@ -93,27 +90,16 @@ impl<'a> Replica<'a> {
         Self { topic, partition, state, log }
     }
 
-    fn to_json(&self, dirs: &LogDirs) -> Value {
-        json!({
-            "topic": self.topic,
-            "partition": self.partition.index,
-            "state": self.state.name(),
-            "leader": known(self.partition.leader),
-            "replicas": self.partition.replicas,
-            "isr": self.partition.isr,
-            "logDir": self.log.and_then(|log| dirs.path(log)),
-            "sizeBytes": self.log.map(|log| log.size_bytes),
-        })
-    }
-}
-
-impl ReplicaState {
-    fn name(self) -> &'static str {
-        match self {
-            Self::Offline => "offline",
-            Self::OutOfSync => "out_of_sync",
-            Self::Leader => "leader",
-            Self::Follower => "follower",
+    fn row(&self, dirs: &LogDirs) -> api::Replica {
+        api::Replica {
+            topic: self.topic.to_owned(),
+            partition: self.partition.index,
+            state: self.state,
+            leader: known(self.partition.leader),
+            replicas: self.partition.replicas.clone(),
+            isr: self.partition.isr.clone(),
+            log_dir: self.log.and_then(|log| dirs.path(log)).map(str::to_owned),
+            size_bytes: self.log.map(|log| log.size_bytes),
         }
     }
 }

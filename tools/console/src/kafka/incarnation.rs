@@ -3,6 +3,7 @@
 //! Invariant: a request that names a topic id is rejected if the topic of that name has another.
 
 use super::context::Context;
+use crate::api::field::{self, Field};
 use crate::call::{Call, Failure};
 use kafka_client::cluster::Topic;
 use serde::Deserialize;
@@ -13,9 +14,9 @@ pub const RECREATED: &str = "The topic was deleted and created again. Load the p
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Target {
-    #[serde(alias = "topic")]
-    name: Option<String>,
-    topic_id: Option<String>,
+    name: Field<String>,
+    topic: Field<String>,
+    topic_id: Field<String>,
 }
 
 /// The topic of this name, if it has this id or none is given.
@@ -29,14 +30,14 @@ pub fn topic(context: &mut Context<'_>, name: &str, id: Option<&str>) -> Result<
 
 /// Checks the `topicId` of a change to a topic, or of a record for it.
 pub fn check_change(call: &Call, context: &mut Context<'_>) -> Result<(), Failure> {
-    if !matches!(call.segments()[..], ["topics" | "records", _]) {
-        return Ok(());
-    }
-    match Target::deserialize(&call.body) {
-        Ok(Target { name: Some(name), topic_id: Some(id) }) => topic(context, &name, Some(&id)).map(drop),
-        Ok(_) => Ok(()),
-        Err(_) => {
-            Err(Failure::invalid("The request must name one topic, and its name and id must be strings."))
-        }
+    let target: Target = field::read(&call.body);
+    let name = match call.segments()[..] {
+        ["topics", _] => target.name,
+        ["records", _] => target.topic,
+        _ => return Ok(()),
+    };
+    match (name.valid(), target.topic_id.optional("topicId", "a string")?) {
+        (Some(name), Some(id)) => topic(context, &name, Some(&id)).map(drop),
+        _ => Ok(()),
     }
 }

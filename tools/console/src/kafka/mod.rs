@@ -34,6 +34,7 @@ use crate::call::{Call, Failure, Kind};
 use crate::change_log::{Logged, Outcome};
 use context::Context;
 pub use context::State;
+pub(crate) use context::check_name;
 pub(crate) use overview::add_node_problems;
 use serde::Serialize;
 use serde_json::Value;
@@ -57,7 +58,7 @@ struct Router<'a> {
 /// Blocks until the response is complete.
 pub(crate) fn handle(call: &Call, access: &mut Access) -> Result<Reply, Failure> {
     let mut router = Router { call, context: Context::new(access), reply: None };
-    router.cached(routes::BROKER.untyped(), broker::get);
+    router.cached(routes::BROKER, broker::get);
     router.cached(routes::REASSIGNMENTS, reassignments::list);
     router.cached(routes::PERMISSIONS, operations::get);
     router.cached(routes::TOPICS, topics::list);
@@ -66,33 +67,33 @@ pub(crate) fn handle(call: &Call, access: &mut Access) -> Result<Reply, Failure>
     router.cached(routes::GROUP, groups::get);
     router.cached(routes::GROUP_CONFIGS, groups::configs::get);
     router.cached(routes::DELIVERIES, groups::deliveries::get);
-    router.cached(routes::TRANSACTIONS.untyped(), transactions::get);
+    router.cached(routes::TRANSACTIONS, transactions::get);
     router.cached(routes::ACCESS, principals::get);
     router.read(routes::INHERITED_CONFIG, inherited::get);
-    router.read(routes::RECORDS.untyped(), records::get);
+    router.read(routes::RECORDS, records::get);
     router.read(routes::SCHEMAS, changes::schemas::get);
-    router.read(routes::RECORD.untyped(), records::whole::get);
-    router.read(routes::PREVIEW_MOVE.untyped(), changes::resend::preview);
+    router.read(routes::RECORD, records::whole::get);
+    router.read(routes::PREVIEW_MOVE, changes::resend::preview);
     router.read(routes::PREVIEW_RESET, changes::reset::preview);
-    router.read(routes::MAINTENANCE.untyped(), |_, context| changes::maintenance::list(context));
+    router.read(routes::MAINTENANCE, |_, context| changes::maintenance::list(context));
     router.change(routes::CREATE_TOPIC, changes::topics::create);
     router.change(routes::CONFIGURE_TOPIC, changes::topics::configure);
-    router.change(routes::REPLICATE_TOPIC.untyped(), changes::replication::post);
+    router.change(routes::REPLICATE_TOPIC, changes::replication::post);
     router.change(routes::EMPTY_TOPIC, changes::topics::empty);
     router.change(routes::DELETE_TOPIC, changes::topics::delete);
-    router.change(routes::PRODUCE.untyped(), changes::produce::post);
-    router.change(routes::RESEND.untyped(), changes::resend::again);
-    router.change(routes::MOVE_BACK.untyped(), changes::resend::move_back);
+    router.change(routes::PRODUCE, changes::produce::post);
+    router.change(routes::RESEND, changes::resend::again);
+    router.change(routes::MOVE_BACK, changes::resend::move_back);
     router.change(routes::RESET_GROUP, changes::reset::apply);
     router.change(routes::CONFIGURE_GROUP, changes::groups::configure);
     router.change(routes::DELETE_GROUP, changes::groups::delete);
     router.change(routes::CREATE_ACLS, changes::acls::create);
     router.change(routes::DELETE_ACL, changes::acls::delete);
-    router.change(routes::SET_USER.untyped(), changes::users::set);
-    router.change(routes::DELETE_USER.untyped(), changes::users::delete);
+    router.change(routes::SET_USER, changes::users::set);
+    router.change(routes::DELETE_USER, changes::users::delete);
     router.change(routes::SET_QUOTAS, changes::quotas::set);
-    router.change(routes::DRAIN.untyped(), changes::maintenance::drain);
-    router.change(routes::RESTORE.untyped(), changes::maintenance::restore);
+    router.change(routes::DRAIN, changes::maintenance::drain);
+    router.change(routes::RESTORE, changes::maintenance::restore);
     router.reply.unwrap_or_else(|| Err(Failure::not_found("The console has no such route.")))
 }
 

@@ -1,8 +1,7 @@
-//! Searching, ordering and paging of lists, and numbers in JSON.
+//! Searching, ordering and paging of lists, and numbers that may be unknown.
 
-use crate::api::{lists, to_json};
+use crate::api::lists;
 use crate::call::{Call, Failure};
-use serde_json::Value;
 
 pub struct Page {
     skip: usize,
@@ -43,21 +42,12 @@ impl Page {
     pub fn rows<T, Row>(&self, rows: Vec<T>, row: impl FnMut(T) -> Row) -> lists::Page<Row> {
         lists::Page { total: rows.len(), rows: self.select(rows).into_iter().map(row).collect() }
     }
-
-    pub fn to_json<T>(&self, rows: Vec<T>, row: impl FnMut(T) -> Value) -> Value {
-        to_json(&self.rows(rows, row))
-    }
 }
 
 /// A parameter with a fixed set of values. The first is the default.
 pub fn choice<'a>(call: &Call, name: &str, values: &[&'a str]) -> Result<&'a str, Failure> {
     let found = values.iter().find(|value| call.param(name).is_none_or(|given| given == **value));
     found.copied().ok_or_else(|| Failure::invalid(format!("{name} must be one of: {}.", values.join(", "))))
-}
-
-/// A 64-bit integer as a string, because a JavaScript number cannot hold every one.
-pub fn int64(number: impl Into<Option<i64>>) -> Value {
-    number.into().map(|number| number.to_string()).into()
 }
 
 /// `None` for Kafka's -1.

@@ -4,8 +4,10 @@
 use super::brokers::Brokers;
 use super::context::Context;
 use super::offsets::{SLICE_COUNT_MAX, by_leader};
-use super::page::{Page, int64, known};
+use super::page::{Page, known};
 use super::warnings::{Warnings, checked};
+use crate::api::lists::{Int64, TopicPartitions};
+use crate::api::transactions::{HangingTransaction, OpenTransaction, Transactions};
 use crate::call::{Call, Failure, Kind};
 use kafka_client::admin::offsets::PartitionName;
 use kafka_client::admin::transactions::{TIMEOUT_MS_MAX, hanging, is_overdue};
@@ -17,7 +19,6 @@ use protocol::client::describe_producers::{DescribeProducersRequest, ProducerSta
 use protocol::client::describe_transactions::{self, DescribeTransactionsRequest};
 use protocol::client::list_transactions::ListTransactionsRequest;
 use protocol::enums::TransactionState;
-use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,7 +40,7 @@ pub struct Hanging {
     warnings: Warnings,
 }
 
-pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Transactions, Failure> {
     let page = Page::of(call)?;
     let brokers = context.brokers()?;
     let mut warnings = Warnings::default();
@@ -53,39 +54,36 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let found =
         state.hanging.get(HANGING_AGE_MAX, || find_hanging(context, &brokers, are_coordinators_up))?;
     warnings.extend(&found.warnings);
-    let hanging = found.rows.iter().map(|((topic, index), producer)| {
-        json!({
-            "topic": topic,
-            "partition": index,
-            "producerId": int64(producer.producer_id),
-            "producerEpoch": producer.producer_epoch,
-            "coordinatorEpoch": producer.coordinator_epoch,
-            "startOffset": int64(producer.current_txn_start_offset),
-            "lastWriteMs": producer.last_timestamp,
-        })
+    let hanging = found.rows.iter().map(|((topic, index), producer)| HangingTransaction {
+        topic: topic.clone(),
+        partition: *index,
+        producer_id: Int64(producer.producer_id),
+        producer_epoch: producer.producer_epoch,
+        coordinator_epoch: producer.coordinator_epoch,
+        start_offset: Int64(producer.current_txn_start_offset),
+        last_write_ms: producer.last_timestamp,
     });
-    let open = page.to_json(open, |(coordinator, transaction)| {
-        let topics = transaction
-            .topics
-            .iter()
-            .map(|topic| json!({"topic": topic.topic, "partitions": topic.partitions}));
-        json!({
-            "id": transaction.transactional_id,
-            "state": transaction.transaction_state,
-            "coordinator": coordinator,
-            "producerId": int64(transaction.producer_id),
-            "producerEpoch": transaction.producer_epoch,
-            "startMs": known(transaction.transaction_start_time_ms),
-            "timeoutMs": transaction.transaction_timeout_ms,
-            "topics": topics.collect::<Value>(),
-        })
+    let open = page.rows(open, |(coordinator, transaction)| {
+        let topics = transaction.topics.into_iter();
+        let topics =
+            topics.map(|it| TopicPartitions { topic: it.topic.into_owned(), partitions: it.partitions });
+        OpenTransaction {
+            id: transaction.transactional_id.into_owned(),
+            state: transaction.transaction_state.into_owned(),
+            coordinator,
+            producer_id: Int64(transaction.producer_id),
+            producer_epoch: transaction.producer_epoch,
+            start_ms: known(transaction.transaction_start_time_ms),
+            timeout_ms: transaction.transaction_timeout_ms,
+            topics: topics.collect(),
+        }
     });
-    Ok(json!({
-        "open": open,
-        "hanging": hanging.collect::<Value>(),
-        "sampledMs": calendar::now(),
-        "warnings": warnings.to_json(),
-    }))
+    Ok(Transactions {
+        open,
+        hanging: hanging.collect(),
+        sampled_ms: calendar::now(),
+        warnings: warnings.list(),
+    })
 }
 
 /// The open transactions with their coordinators, oldest first.

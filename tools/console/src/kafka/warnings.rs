@@ -1,9 +1,7 @@
 //! The failures of parts of a response, which the page shows in place.
 
 use crate::api::lists::{Warning, WarningKind};
-use crate::api::to_json;
 use crate::call::{Failure, Kind};
-use serde_json::Value;
 
 /// A list of failures without duplicates.
 #[derive(Clone, Debug, Default)]
@@ -35,10 +33,6 @@ impl Warnings {
     pub fn list(&self) -> Vec<Warning> {
         self.0.iter().map(Warning::from).collect()
     }
-
-    pub fn to_json(&self) -> Value {
-        self.0.iter().map(warning).collect()
-    }
 }
 
 impl From<&Failure> for Warning {
@@ -54,10 +48,6 @@ impl From<&Failure> for Warning {
         };
         Self { kind, message: failure.message.clone() }
     }
-}
-
-pub fn warning(failure: &Failure) -> Value {
-    to_json(&Warning::from(failure))
 }
 
 /// Checks the error code of one entry in a response.

@@ -61,4 +61,5 @@ export type Replica = {
   sizeBytes: number | null,
 };
 
+/** The worst state sorts first. */
 export type ReplicaState = "offline" | "out_of_sync" | "leader" | "follower";

@@ -55,14 +55,13 @@ export type LetterPreview = {
 };
 
 export type MoveBack = {
+  /** These three are as in the preview. */
+  from: string,
+  fromId: string,
+  records: string,
   topic: string,
   /** Repeats `topic`. */
   confirm: string,
-  from: string,
-  /** The request fails with `conflict` if `from` has another id. */
-  fromId: string,
-  /** Up to 100 of `PARTITION:OFFSET`, separated by commas. */
-  records: string,
 };
 
 export type MovePreview = {

@@ -4,12 +4,14 @@
 //! node's log directory.
 //!
 //! Invariants:
-//! - a broker is `drained` only while current metadata shows that it leads nothing, whatever its task reported;
+//! - a broker is `drained` only while current metadata shows that it leads nothing, whatever its task
+//!   reported;
 //! - the node runs one drain or restore at a time, across all users;
 //! - all users share the tasks, so each gets only the messages whose topics that user may describe.
 
-use super::{confirm, integer, required};
 use crate::access::lock;
+use crate::api::field::{self, Field, missing};
+use crate::api::maintenance::{DrainBroker, Maintenance, MaintenanceList, MaintenanceState, RestoreBroker};
 use crate::call::{Call, Failure};
 use crate::kafka::context::{Context, Topics};
 use crate::kafka::page::counted;
@@ -18,7 +20,6 @@ use kafka_client::calendar;
 use kafka_client::drain::{self, Report, file_name};
 use kafka_client::health::brokers::Registry;
 use protocol::enums::AclOperation;
-use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -67,7 +68,7 @@ struct Leadership {
     doubt: Option<&'static str>,
 }
 
-pub fn list(context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn list(context: &mut Context<'_>) -> Result<MaintenanceList, Failure> {
     let registry = context.brokers()?.registry;
     authorize(&registry, AclOperation::Describe)?;
     // Copied first, so that a task that ends meanwhile is not compared with an older state of the cluster.
@@ -81,22 +82,24 @@ pub fn list(context: &mut Context<'_>) -> Result<Value, Failure> {
         // The default stands for a drain that this process did not run.
         let Some(task) = own.cloned().or_else(|| is_drained.then(Task::default)) else { continue };
         let leadership = Leadership::read(context, broker, &topics, is_drained)?;
-        rows.push(task.to_json(broker, &drained, leadership, &topics));
+        rows.push(task.row(broker, &drained, leadership, &topics));
     }
-    Ok(json!({"brokers": rows}))
+    Ok(MaintenanceList { brokers: rows })
 }
 
-pub fn drain(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let (broker, registry) = broker(call, context)?;
-    confirm(&call.body, "broker's id", &broker.to_string())?;
+pub fn drain(call: &Call, context: &mut Context<'_>) -> Result<Maintenance, Failure> {
+    let request: DrainBroker = field::read(&call.body);
+    let (broker, registry) = broker(request.broker, context)?;
+    request.confirm.confirm("broker's id", &broker.to_string())?;
     if !registry.is_unfenced(broker) {
         return Err(Failure::not_found(format!("No broker {broker} is running in this cluster.")));
     }
     start(context, broker, Action::Drain)
 }
 
-pub fn restore(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let (broker, _) = broker(call, context)?;
+pub fn restore(call: &Call, context: &mut Context<'_>) -> Result<Maintenance, Failure> {
+    let request: RestoreBroker = field::read(&call.body);
+    let (broker, _) = broker(request.broker, context)?;
     if drained(context, [broker])?.is_empty() {
         return Err(Failure::conflict(format!(
             "No drain of broker {broker} was found on this node or in the cluster."
@@ -115,8 +118,8 @@ pub fn drained(
 
 /// Parses the broker id and checks for Alter on the cluster. The brokers authorize each request too, but only
 /// after the drain file has been written.
-fn broker(call: &Call, context: &mut Context<'_>) -> Result<(i32, Registry), Failure> {
-    let broker = required("broker", integer(&call.body, "broker", 0, i32::MAX)?)?;
+fn broker(id: Field<i32>, context: &mut Context<'_>) -> Result<(i32, Registry), Failure> {
+    let broker = id.within("broker", 0..=i32::MAX)?.ok_or_else(|| missing("broker"))?;
     let registry = Registry::load(context.cluster())?;
     authorize(&registry, AclOperation::Alter).map(|()| (broker, registry))
 }
@@ -128,7 +131,7 @@ fn authorize(registry: &Registry, operation: AclOperation) -> Result<(), Failure
     Err(Failure::denied(format!("Broker maintenance needs the {operation:?} operation on the cluster.")))
 }
 
-fn start(context: &mut Context<'_>, broker: i32, action: Action) -> Result<Value, Failure> {
+fn start(context: &mut Context<'_>, broker: i32, action: Action) -> Result<Maintenance, Failure> {
     let topics = context.topics()?;
     let leadership = Leadership::read(context, broker, &topics, false)?;
     let mut cluster = context.cluster().fork(&[]);
@@ -153,7 +156,7 @@ fn start(context: &mut Context<'_>, broker: i32, action: Action) -> Result<Value
     let started_ms = Some(calendar::now());
     let task = Task { action, stage: Stage::Running, started_ms, topics, ..Task::default() };
     let drained = BTreeSet::from_iter((action == Action::Restore).then_some(broker));
-    let response = task.to_json(broker, &drained, leadership, &task.topics);
+    let response = task.row(broker, &drained, leadership, &task.topics);
     tasks.insert(broker, task);
     Ok(response)
 }
@@ -254,37 +257,37 @@ impl Task {
         }
     }
 
-    fn to_json(
+    fn row(
         &self,
         broker: i32,
         drained: &BTreeSet<i32>,
         leadership: Leadership,
         visible: &Topics,
-    ) -> Value {
+    ) -> Maintenance {
         let (hidden, shown): (Vec<_>, Vec<_>) =
             self.messages.iter().partition(|it| self.reveals(it, visible));
         let state = match (self.action, self.stage) {
-            (Action::Drain, Stage::Running) => "draining",
-            (Action::Drain, Stage::Done) if leadership.count > 0 => "leading",
-            (Action::Drain, Stage::Done) if leadership.doubt.is_some() => "unconfirmed",
-            (Action::Drain, Stage::Done) => "drained",
-            (Action::Drain, Stage::Failed) => "drain_failed",
-            (Action::Restore, Stage::Running) => "restoring",
-            (Action::Restore, Stage::Done) => "restored",
-            (Action::Restore, Stage::Failed) => "restore_failed",
+            (Action::Drain, Stage::Running) => MaintenanceState::Draining,
+            (Action::Drain, Stage::Done) if leadership.count > 0 => MaintenanceState::Leading,
+            (Action::Drain, Stage::Done) if leadership.doubt.is_some() => MaintenanceState::Unconfirmed,
+            (Action::Drain, Stage::Done) => MaintenanceState::Drained,
+            (Action::Drain, Stage::Failed) => MaintenanceState::DrainFailed,
+            (Action::Restore, Stage::Running) => MaintenanceState::Restoring,
+            (Action::Restore, Stage::Done) => MaintenanceState::Restored,
+            (Action::Restore, Stage::Failed) => MaintenanceState::RestoreFailed,
         };
         let messages = shown.iter().map(|line| format!("{line:.1000}"));
-        json!({
-            "broker": broker,
-            "state": state,
-            "total": self.total,
-            "remaining": self.remaining,
-            "messages": messages.chain(self.status(broker, drained, leadership)).collect::<Value>(),
-            "hiddenMessages": hidden.len(),
-            "startedMs": self.started_ms,
-            "restorable": drained.contains(&broker),
-            "leaderCount": leadership.count,
-        })
+        Maintenance {
+            broker,
+            state,
+            total: self.total,
+            remaining: self.remaining,
+            messages: messages.chain(self.status(broker, drained, leadership)).collect(),
+            hidden_messages: hidden.len(),
+            started_ms: self.started_ms,
+            restorable: drained.contains(&broker),
+            leader_count: leadership.count,
+        }
     }
 }
 

@@ -3,10 +3,11 @@
 //! Invariant: a record is sent once and never retried, so it is never written twice.
 
 use super::schemas::TopicSchemas;
-use super::{integer, name, optional, required};
+use crate::api::field::{self, Field, given, missing};
+use crate::api::lists::Int64;
+use crate::api::records::{InputEncoding, PayloadInput, Produce, Produced};
 use crate::call::{Call, Failure, Kind};
 use crate::kafka::context::{Context, leader_of};
-use crate::kafka::page::int64;
 use crate::kafka::records::whole::WholeRecord;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -21,7 +22,6 @@ use kafka_client::producer::partition_of_key;
 use protocol::compress::{Codec, Compression};
 use protocol::records::{BatchBuilder, Header};
 use protocol::{ErrorCode, Offset, Timestamp};
-use serde_json::{Value, json};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,6 +38,14 @@ pub struct Rules {
     batch_size_max: Option<usize>,
 }
 
+/// A key, a value or a header's value from the user.
+struct Input {
+    bytes: Vec<u8>,
+    /// Text, which is JSON if the topic has a schema.
+    is_text: bool,
+    schema: Field<String>,
+}
+
 /// Writes to one topic during one call.
 pub struct Producer {
     topic: Topic,
@@ -47,25 +55,28 @@ pub struct Producer {
     ready: BTreeSet<i32>,
 }
 
-pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let body = &call.body;
-    let name = name(body, "topic")?;
-    let index = integer(body, "partition", 0, i32::MAX)?;
-    let key = payload(body, "key")?;
-    let value = payload(body, "value")?;
+pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Produced, Failure> {
+    let request: Produce = field::read(&call.body);
+    let name = &request.topic.name("topic")?;
+    let index = given(request.partition).within("partition", 0..=i32::MAX)?;
+    let inputs = [(Part::Key, input(request.key, "key")?), (Part::Value, input(request.value, "value")?)];
     let mut headers: Vec<(Vec<u8>, _)> = Vec::new();
-    for header in optional(body, "headers", "an array", Value::as_array)?.into_iter().flatten() {
-        headers.push((super::name(header, "name")?.into(), payload(header, "value")?));
+    for header in given(request.headers).optional("headers", "an array")?.into_iter().flatten() {
+        let header = header.valid().ok_or_else(|| missing("name"))?;
+        headers.push((header.name.name("name")?.into(), input(header.value, "value")?.map(|it| it.bytes)));
     }
     let mut producer = Producer::new(context, name)?;
-    let mut parts = [key, value];
+    let mut parts = [None, None];
     let mut schemas = None;
-    for part in [Part::Key, Part::Value] {
-        let input = &body[part.name()];
-        let Some(text) = input["data"].as_str().filter(|_| input["encoding"] == "utf8") else { continue };
-        let chosen = optional(input, "schema", "a string", Value::as_str)?;
+    for (part, input) in inputs {
+        let Some(Input { bytes, is_text, schema }) = input else { continue };
+        let Some(text) = str::from_utf8(&bytes).ok().filter(|_| is_text) else {
+            parts[part as usize] = Some(bytes);
+            continue;
+        };
+        let chosen = schema.optional("schema", "a string")?;
         let schemas = schemas.get_or_insert_with(|| TopicSchemas::load(context, name));
-        let (header, bytes) = schemas.encode(part, text, chosen)?;
+        let (header, bytes) = schemas.encode(part, text, chosen.as_deref())?;
         if bytes != text.as_bytes() && headers.iter().any(|(name, _)| name == part.header_name()) {
             let header = String::from_utf8_lossy(part.header_name());
             return Err(Failure::invalid(format!("The header {header} goes only with Raw text or Base64.")));
@@ -78,7 +89,8 @@ pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
 }
 
 impl Rules {
-    /// Fails if no record can be produced to the topic. The brokers judge a topic that the user may not describe.
+    /// Fails if no record can be produced to the topic. The brokers judge a topic that the user may not
+    /// describe.
     pub fn load(context: &mut Context<'_>, name: &str) -> Result<Self, Failure> {
         match Producer::new(context, name) {
             Err(failure) if failure.kind == Kind::Denied => return Ok(Self::default()),
@@ -116,13 +128,12 @@ impl Producer {
         self.topic.partitions.iter().any(|partition| partition.index == index)
     }
 
-    /// Returns the `Produced` of `api/records.rs`.
     pub fn send(
         &mut self,
         context: &mut Context<'_>,
         index: Option<i32>,
         record: &WholeRecord,
-    ) -> Result<Value, Failure> {
+    ) -> Result<Produced, Failure> {
         let index = index.unwrap_or_else(|| choose(&self.topic.partitions, record.key.as_deref()));
         let name = &self.topic.name;
         let leader = leader_of(&self.topic, index)?;
@@ -146,9 +157,11 @@ impl Producer {
             }
             failure
         })?;
-        Ok(
-            json!({"topicId": self.topic.id.to_string(), "partition": index, "offset": int64(produced.base_offset.0)}),
-        )
+        Ok(Produced {
+            topic_id: self.topic.id.to_string(),
+            partition: index,
+            offset: Int64(produced.base_offset.0),
+        })
     }
 }
 
@@ -179,18 +192,15 @@ fn choose(partitions: &[Partition], key: Option<&[u8]>) -> i32 {
     partition.map_or(0, |partition| partition.index)
 }
 
-fn payload(parent: &Value, field: &str) -> Result<Option<Vec<u8>>, Failure> {
-    let Some(payload) = optional(parent, field, "an object", |value| value.is_object().then_some(value))?
-    else {
-        return Ok(None);
+fn input(field: Option<Field<PayloadInput>>, name: &str) -> Result<Option<Input>, Failure> {
+    let Some(input) = given(field).optional(name, "an object")? else { return Ok(None) };
+    let data = input.data.required("data", "a string")?;
+    let encoding = input.encoding.required("encoding", "utf8, raw or base64")?;
+    let bytes = match encoding {
+        InputEncoding::Utf8 | InputEncoding::Raw => data.into_bytes(),
+        InputEncoding::Base64 => {
+            STANDARD.decode(data).map_err(|_| Failure::invalid(format!("The {name} is not valid base64.")))?
+        }
     };
-    let data = required("data", optional(payload, "data", "a string", Value::as_str)?)?;
-    match name(payload, "encoding")? {
-        "utf8" | "raw" => Ok(Some(data.as_bytes().to_vec())),
-        "base64" => STANDARD
-            .decode(data)
-            .map(Some)
-            .map_err(|_| Failure::invalid(format!("The {field} is not valid base64."))),
-        _ => Err(Failure::invalid("encoding must be utf8, raw or base64.")),
-    }
+    Ok(Some(Input { bytes, is_text: encoding == InputEncoding::Utf8, schema: given(input.schema) }))
 }

@@ -3,20 +3,23 @@
 //! Invariant: the factor is never lowered below `min.insync.replicas`, or on an internal topic.
 
 use super::maintenance::drained;
-use super::{all_applied, confirm, integer, name, required, wait_until};
+use super::{all_applied, wait_until};
+use crate::api::field::{self, missing};
+use crate::api::lists::Empty;
+use crate::api::topics::Replicate;
 use crate::call::{Call, Failure};
 use crate::kafka::context::Context;
 use kafka_client::admin::configs::Resource;
 use kafka_client::admin::replicas::reassign;
 use kafka_client::balance::{Snapshot, with_replication_factor};
 use kafka_client::cluster::{Partition, Topic};
-use serde_json::{Value, json};
 
-pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let name = name(&call.body, "name")?;
-    let factor =
-        required("replicationFactor", integer(&call.body, "replicationFactor", 1, i16::MAX)?)? as usize;
-    confirm(&call.body, "topic's name", name)?;
+pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Empty, Failure> {
+    let request: Replicate = field::read(&call.body);
+    let name = &request.name.name("name")?;
+    let factor = request.replication_factor.within("replicationFactor", 1..=i16::MAX.into())?;
+    let factor = factor.ok_or_else(|| missing("replicationFactor"))? as usize;
+    request.confirm.confirm("topic's name", name)?;
     let topic = context.topic(name)?;
     let mut snapshot = Snapshot::read(context.cluster())?;
     snapshot.record.add_drained(drained(context, snapshot.brokers.keys().copied())?);
@@ -32,7 +35,7 @@ pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     all_applied(count, reassign(context.cluster(), &targets, true)?)?;
     let has_changed = |partition: &Partition| partition.replicas.len() == factor;
     wait_until(|| Ok(context.topic(name)?.partitions.iter().all(has_changed)));
-    Ok(json!({}))
+    Ok(Empty {})
 }
 
 fn check_lowering(context: &mut Context<'_>, topic: &Topic, factor: usize) -> Result<(), Failure> {

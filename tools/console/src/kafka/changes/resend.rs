@@ -7,11 +7,11 @@
 
 use super::dead_letter::DeadLetter;
 use super::produce::{Producer, Rules};
-use super::{confirm, integer, name, optional};
+use crate::api::field::{self, given};
+use crate::api::records::{LetterPreview, MoveBack, MovePreview, Moved, Produced, Resend};
 use crate::call::{Call, Failure, Kind};
 use crate::kafka::context::Context;
 use crate::kafka::records::whole::{Position, Reader};
-use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -19,54 +19,49 @@ const LETTERS_COUNT_MAX: usize = 100;
 /// After this time a request starts no further letter, and the page sends the rest again.
 const TIME_MAX: Duration = Duration::from_secs(1);
 
-pub fn again(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let body = &call.body;
-    let at = Position::parse(
-        name(body, "from")?,
-        optional(body, "fromId", "a string", Value::as_str)?,
-        name(body, "record")?,
-    )?;
-    let partition = integer(body, "partition", 0, i32::MAX)?;
-    let mut producer = Producer::new(context, name(body, "topic")?)?;
+pub fn again(call: &Call, context: &mut Context<'_>) -> Result<Produced, Failure> {
+    let request: Resend = field::read(&call.body);
+    let from = request.from.name("from")?;
+    let from_id = request.from_id.optional("fromId", "a string")?;
+    let at = Position::parse(&from, from_id.as_deref(), &request.record.name("record")?)?;
+    let partition = given(request.partition).within("partition", 0..=i32::MAX)?;
+    let mut producer = Producer::new(context, &request.topic.name("topic")?)?;
     let record = Reader::default().read(context, &at)?;
     producer.send(context, partition, &record)
 }
 
-pub fn preview(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn preview(call: &Call, context: &mut Context<'_>) -> Result<MovePreview, Failure> {
     let positions = positions(call.required("from")?, call.param("fromId"), call.required("records")?)?;
     let mut letters = Reader::default();
     let mut originals = Reader::default();
     let mut destinations = BTreeMap::new();
-    let mut plan = |at: &Position| -> Result<Value, Failure> {
+    let mut plan = |at: &Position| -> Result<LetterPreview, Failure> {
         let letter = DeadLetter::parse(letters.read(context, at)?)?;
         let topic = letter.topic.clone();
         let rules = destinations.entry(topic.clone()).or_insert_with(|| Rules::load(context, &topic));
         let rules = rules.as_ref().map_err(Failure::clone)?;
         let restored = letter.restore(|at| originals.read(context, at))?;
         let warning = rules.check(&restored.record)?.or(restored.warning);
-        Ok(json!({"topic": topic, "message": warning}))
+        Ok(LetterPreview { topic: Some(topic), message: warning.map(str::to_owned) })
     };
-    let rows = within_time(&positions)
-        .map(|at| plan(at).unwrap_or_else(|failure| json!({"topic": null, "message": failure.message})));
-    Ok(json!({"letters": rows.collect::<Value>()}))
+    let left_out = |failure: Failure| LetterPreview { topic: None, message: Some(failure.message) };
+    Ok(MovePreview { letters: within_time(&positions).map(|at| plan(at).unwrap_or_else(left_out)).collect() })
 }
 
-pub fn move_back(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let body = &call.body;
-    let topic = name(body, "topic")?;
-    let positions = positions(
-        name(body, "from")?,
-        optional(body, "fromId", "a string", Value::as_str)?,
-        name(body, "records")?,
-    )?;
-    confirm(body, "topic's name", topic)?;
+pub fn move_back(call: &Call, context: &mut Context<'_>) -> Result<Moved, Failure> {
+    let request: MoveBack = field::read(&call.body);
+    let topic = &request.topic.name("topic")?;
+    let from = request.from.name("from")?;
+    let from_id = request.from_id.optional("fromId", "a string")?;
+    let positions = positions(&from, from_id.as_deref(), &request.records.name("records")?)?;
+    request.confirm.confirm("topic's name", topic)?;
     let mut producer = Producer::new(context, topic)?;
     let mut letters = Reader::default();
     let mut originals = Reader::default();
     let mut moved = Vec::new();
     let result = within_time(&positions).try_for_each(|at| {
         let letter = DeadLetter::parse(letters.read(context, at)?)?;
-        if letter.topic != topic {
+        if letter.topic != *topic {
             return Err(Failure::conflict(format!("The dead letter at {at} is not from {topic}.")));
         }
         let partition = letter.partition.filter(|index| producer.has_partition(*index));
@@ -75,9 +70,8 @@ pub fn move_back(call: &Call, context: &mut Context<'_>) -> Result<Value, Failur
         moved.push(format!("{}:{}", at.partition, at.offset));
         Ok(())
     });
-    let is_in_doubt = result.as_ref().is_err_and(|failure| failure.kind == Kind::InDoubt);
-    let failure = result.err().map(crate::api::session::ApiError::from);
-    Ok(json!({"moved": moved, "failure": failure, "inDoubt": is_in_doubt}))
+    let in_doubt = result.as_ref().is_err_and(|failure| failure.kind == Kind::InDoubt);
+    Ok(Moved { moved, failure: result.err().map(Into::into), in_doubt })
 }
 
 fn positions(topic: &str, topic_id: Option<&str>, list: &str) -> Result<Vec<Position>, Failure> {

@@ -5,7 +5,10 @@
 //! - a new password replaces all credentials of its user, so the old one works with no mechanism;
 //! - no message contains a password.
 
-use super::{check_unpadded, confirm, integer, name, one_of, wait_until};
+use super::{check_unpadded, wait_until};
+use crate::api::access::SetUser;
+use crate::api::field::{self, given};
+use crate::api::lists::{ConfirmedName, Empty};
 use crate::call::{Call, Failure};
 use crate::kafka::context::Context;
 use crate::kafka::principals::scram_users;
@@ -16,24 +19,23 @@ use protocol::client::alter_user_scram_credentials::{
 };
 use protocol::enums::ScramMechanism;
 use security::sasl::scram::ITERATIONS;
-use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-pub fn set(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let body = &call.body;
-    let user = name(body, "name")?;
-    let password = name(body, "password")?;
+pub fn set(call: &Call, context: &mut Context<'_>) -> Result<Empty, Failure> {
+    let request: SetUser = field::read(&call.body);
+    let user = &request.name.name("name")?;
+    let password = &request.password.name("password")?;
     if user.is_empty() || password.is_empty() {
         return Err(Failure::invalid("The name and the password must not be empty."));
     }
     checked_field("password", password)?;
-    let mechanism = one_of("mechanism", &body["mechanism"], ScramMechanism::ALL, ScramMechanism::name)?;
-    let iterations = integer(body, "iterations", *ITERATIONS.start(), *ITERATIONS.end())?;
+    let mechanism = mechanism(request.mechanism.valid().as_deref())?;
+    let iterations = given(request.iterations).within("iterations", ITERATIONS)?;
     let mut wanted = credentials(context, user)?;
     if wanted.is_empty() {
         check_unpadded(user)?;
         checked_field("name", user)?;
-    } else if confirm(body, "user's name", user).is_err() {
+    } else if given(request.confirm).confirm("user's name", user).is_err() {
         return Err(Failure::conflict(format!("The user {user:.300} exists. Change its password instead.")));
     }
     wanted.entry(mechanism.code()).or_insert(scram::ITERATIONS_MIN);
@@ -45,12 +47,13 @@ pub fn set(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     }
     alter(context, requests)?;
     wait_until(|| Ok(credentials(context, user)? == wanted));
-    Ok(json!({}))
+    Ok(Empty {})
 }
 
-pub fn delete(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let user = name(&call.body, "name")?;
-    confirm(&call.body, "user's name", user)?;
+pub fn delete(call: &Call, context: &mut Context<'_>) -> Result<Empty, Failure> {
+    let request: ConfirmedName = field::read(&call.body);
+    let user = &request.name.name("name")?;
+    request.confirm.confirm("user's name", user)?;
     let stored = credentials(context, user)?;
     if stored.is_empty() {
         return Err(Failure::not_found(format!("The user {user:.300} does not exist.")));
@@ -61,7 +64,14 @@ pub fn delete(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> 
     });
     alter(context, requests.collect())?;
     wait_until(|| Ok(credentials(context, user)?.is_empty()));
-    Ok(json!({}))
+    Ok(Empty {})
+}
+
+fn mechanism(name: Option<&str>) -> Result<ScramMechanism, Failure> {
+    ScramMechanism::ALL.iter().copied().find(|it| name == Some(it.name())).ok_or_else(|| {
+        let names = Vec::from_iter(ScramMechanism::ALL.iter().map(|it| it.name()));
+        Failure::invalid(format!("mechanism must be one of: {}.", names.join(", ")))
+    })
 }
 
 fn alter(

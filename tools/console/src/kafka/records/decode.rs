@@ -7,6 +7,7 @@
 
 use super::Query;
 use super::entry::{Entry, Origin, Record, RecordView};
+use crate::api::records::TransactionState;
 use client::Aborted;
 use decode::Detector;
 use protocol::compress::{Codec, DecompressError, Scratch, decompress};
@@ -250,13 +251,13 @@ impl<'a> Candidates<'a> {
         key: Option<&[u8]>,
     ) -> Option<Origin> {
         let transaction = match batch.is_control().then(|| ControlType::of_key(key)) {
-            Some(Some(ControlType::Commit)) => Some("commit_marker"),
-            Some(Some(ControlType::Abort)) => Some("abort_marker"),
+            Some(Some(ControlType::Commit)) => Some(TransactionState::CommitMarker),
+            Some(Some(ControlType::Abort)) => Some(TransactionState::AbortMarker),
             Some(_) => return None,
             None if !batch.is_transactional() => None,
-            None if is_aborted => Some("aborted"),
-            None if batch.base_offset().0 >= self.wanted.last_stable_offset => Some("open"),
-            None => Some("committed"),
+            None if is_aborted => Some(TransactionState::Aborted),
+            None if batch.base_offset().0 >= self.wanted.last_stable_offset => Some(TransactionState::Open),
+            None => Some(TransactionState::Committed),
         };
         let is_append_time = batch.timestamp_type() == TimestampType::LogAppendTime;
         Some(Origin { is_append_time, codec, producer_id: batch.producer_id().0, transaction })

@@ -1,13 +1,14 @@
-//! One row of a page of records, and its JSON.
+//! One row of a page of records.
 
+use crate::api::lists::Int64;
+use crate::api::records::{self as api, Compression, PayloadEncoding, TimestampType, TransactionState};
 use crate::kafka::changes::dead_letter::names_origin;
-use crate::kafka::page::{int64, known};
+use crate::kafka::page::known;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use decode::{Decoded, Detector, Part};
 use protocol::compress::Codec;
 use protocol::records::{Header, Headers};
-use serde_json::{Value, json};
 use std::ops::Range;
 
 const HEADERS_COUNT_MAX: usize = 100;
@@ -54,7 +55,7 @@ pub struct Origin {
     pub codec: Codec,
     /// -1 if the batch has no producer id.
     pub producer_id: i64,
-    pub transaction: Option<&'static str>,
+    pub transaction: Option<TransactionState>,
 }
 
 /// The first bytes of a key, a value or a header.
@@ -80,42 +81,49 @@ impl Entry {
         size_of::<Self>() + size_of_val(record.headers.as_slice()) + payloads.sum::<usize>()
     }
 
-    pub fn to_json(&self) -> Value {
+    pub fn row(&self) -> api::Entry {
         let partition = self.partition;
-        let offset = int64(self.offsets.start);
+        let offset = Int64(self.offsets.start);
         let record = match &self.content {
             Ok(record) => record,
             Err(message) => {
-                let last = int64(self.offsets.end.saturating_sub(1));
-                return json!({"type": "error", "partition": partition, "offset": offset, "lastOffset": last, "message": message});
+                return api::Entry::Error(api::BatchError {
+                    tag: api::ErrorTag::Error,
+                    partition,
+                    offset,
+                    last_offset: Int64(self.offsets.end.saturating_sub(1)),
+                    message: message.clone(),
+                });
             }
         };
         let headers = record.headers.iter().map(|(name, value)| {
             let cut = if name.is_truncated() { "…" } else { "" };
-            json!({"name": format!("{}{cut}", String::from_utf8_lossy(&name.bytes)), "value": value.as_ref().map(Payload::to_json)})
+            let name = format!("{}{cut}", String::from_utf8_lossy(&name.bytes));
+            api::Header { name, value: value.as_ref().map(Payload::shown) }
         });
-        let compression = match record.origin.codec {
-            Codec::None => "none",
-            Codec::Gzip => "gzip",
-            Codec::Snappy => "snappy",
-            Codec::Lz4 => "lz4",
-            Codec::Zstd => "zstd",
+        let origin = record.origin;
+        let compression = match origin.codec {
+            Codec::None => Compression::None,
+            Codec::Gzip => Compression::Gzip,
+            Codec::Snappy => Compression::Snappy,
+            Codec::Lz4 => Compression::Lz4,
+            Codec::Zstd => Compression::Zstd,
         };
-        json!({
-            "type": "record",
-            "partition": partition,
-            "offset": offset,
-            "timestamp": known(record.timestamp),
-            "timestampType": if record.origin.is_append_time { "append" } else { "create" },
-            "key": record.key.as_ref().map(Payload::to_json),
-            "value": record.value.as_ref().map(Payload::to_json),
-            "headers": headers.collect::<Value>(),
-            "headerCount": record.header_count,
-            "hasOriginHeader": record.has_origin_header,
-            "compression": compression,
-            "producerId": int64(known(record.origin.producer_id)),
-            "transaction": record.origin.transaction,
-        })
+        api::Entry::Record(Box::new(api::RecordEntry {
+            tag: api::RecordTag::Record,
+            partition,
+            offset,
+            timestamp: known(record.timestamp),
+            timestamp_type: if origin.is_append_time { TimestampType::Append } else { TimestampType::Create },
+            key: record.key.as_ref().map(Payload::shown),
+            value: record.value.as_ref().map(Payload::shown),
+            headers: headers.collect(),
+            header_count: record.header_count,
+            has_origin_header: record.has_origin_header,
+            compression,
+            producer_id: known(origin.producer_id).map(Int64),
+            transaction: origin.transaction,
+        }))
     }
 }
 
@@ -169,7 +177,7 @@ impl Record {
 
 impl Origin {
     pub fn is_marker(&self) -> bool {
-        matches!(self.transaction, Some("commit_marker" | "abort_marker"))
+        matches!(self.transaction, Some(TransactionState::CommitMarker | TransactionState::AbortMarker))
     }
 }
 
@@ -194,34 +202,33 @@ impl Payload {
         self.bytes.len() < self.size
     }
 
-    fn to_json(&self) -> Value {
+    fn shown(&self) -> api::Payload {
         let (encoding, data) = match std::str::from_utf8(&self.bytes) {
-            Ok(text) => ("utf8", text.to_owned()),
+            Ok(text) => (PayloadEncoding::Utf8, text.to_owned()),
             // The truncation has split a character.
-            Err(error) if self.is_truncated() && error.error_len().is_none() => {
-                ("utf8", String::from_utf8_lossy(&self.bytes[..error.valid_up_to()]).into_owned())
-            }
-            Err(_) => ("base64", STANDARD.encode(&self.bytes)),
+            Err(error) if self.is_truncated() && error.error_len().is_none() => (
+                PayloadEncoding::Utf8,
+                String::from_utf8_lossy(&self.bytes[..error.valid_up_to()]).into_owned(),
+            ),
+            Err(_) => (PayloadEncoding::Base64, STANDARD.encode(&self.bytes)),
         };
-        let mut payload = json!({"encoding": encoding, "data": data, "sizeBytes": self.size, "truncated": self.is_truncated()});
-        if let Some((decoded, is_truncated)) = self.decoded.as_deref() {
-            payload["decoded"] = decoded_json(decoded, *is_truncated);
-        }
-        payload
+        let decoded =
+            self.decoded.as_deref().map(|(decoded, is_cut)| shown_decoded(decoded.clone(), *is_cut));
+        api::Payload { encoding, data, size_bytes: self.size, truncated: self.is_truncated(), decoded }
     }
 }
 
-/// The `Decoded` of `api/records.rs`.
-pub fn decoded_json(decoded: &Decoded, is_truncated: bool) -> Value {
-    json!({
-        "schemaId": decoded.framing.and_then(|it| it.id.number()),
-        "format": decoded.content.as_ref().map(|(encoding, _)| encoding.name()),
-        "json": decoded.content.as_ref().map(|(_, json)| json),
-        "typedJson": decoded.typed_json,
-        "type": decoded.type_name,
-        "truncated": is_truncated,
-        "error": decoded.error,
-    })
+pub fn shown_decoded(decoded: Decoded, is_truncated: bool) -> api::Decoded {
+    let (encoding, json) = decoded.content.unzip();
+    api::Decoded {
+        schema_id: decoded.framing.and_then(|it| it.id.number()),
+        format: encoding.map(Into::into),
+        json,
+        typed_json: decoded.typed_json,
+        kind: decoded.type_name,
+        truncated: is_truncated,
+        error: decoded.error,
+    }
 }
 
 /// Decodes `bytes`, which are one part of the record with this key and these headers.
@@ -271,7 +278,7 @@ mod tests {
     #[test]
     fn payload_truncated_inside_a_character_stays_utf8() {
         let shown = |bytes: &[u8], size_max| {
-            let json = Payload::new(bytes, size_max).to_json();
+            let json = crate::api::to_json(&Payload::new(bytes, size_max).shown());
             format!("{} {} {}", json["encoding"], json["data"], json["truncated"])
         };
         assert_eq!(shown("aé".as_bytes(), 2), r#""utf8" "a" true"#);

@@ -1,8 +1,8 @@
 //! Reads JSON as producers write it, token by token.
 //!
-//! `serde_json` rounds numbers to 64 bits, and rejects a whole document for one `NaN`, as Python writes it, or
-//! for one string that is not UTF-8. A search must find those records, so this reader leaves numbers as text
-//! and accepts any bytes in a string.
+//! `serde_json` rounds numbers to 64 bits, and rejects a whole document for one `NaN`, as Python writes it,
+//! or for one string that is not UTF-8. A search must find those records, so this reader leaves numbers as
+//! text and accepts any bytes in a string.
 
 use std::borrow::Cow;
 

@@ -23,6 +23,7 @@ use super::incarnation::{self, RECREATED};
 use super::offsets::{self, ByPartition};
 use super::page::choice;
 use super::warnings::Warnings;
+use crate::api::records::{Records, Stop};
 use crate::call::{Call, Failure};
 use ::decode::Decoded;
 pub use cursor::Cursors;
@@ -32,8 +33,7 @@ use kafka_client::admin::offsets::{EARLIEST, LATEST};
 use kafka_client::cluster::{Partition, Topic};
 use partition_scan::PartitionScan;
 use protocol::enums::IsolationLevel::{ReadCommitted, ReadUncommitted};
-use scan::{Scan, Stop};
-use serde_json::{Value, json};
+use scan::Scan;
 use std::collections::BTreeSet;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ struct Query {
     payload_bytes_max: usize,
 }
 
-pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Records, Failure> {
     let query = Query::of(call)?;
     let topic = incarnation::topic(context, call.required("topic")?, call.param("topicId"))?;
     let brokers = context.brokers()?;
@@ -105,25 +105,25 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let cursor = (query.start == Start::Live || !is_complete)
         .then(|| context.state.cursors.write(positions, previous.map(|(cursor, _)| cursor)));
     let passed = left_before - left(&scans);
-    Ok(json!({
-        "topicId": topic.id.to_string(),
-        "isOrderFinal": page.is_order_final && unread.is_empty(),
-        "entries": page.entries.iter().map(entry::Entry::to_json).collect::<Value>(),
-        "cursor": cursor.map(|cursor| format!("{cursor}~{}", topic.id)),
-        "stopped": page.stop.name(),
+    Ok(Records {
+        topic_id: topic.id.to_string(),
+        entries: page.entries.iter().map(entry::Entry::row).collect(),
+        is_order_final: page.is_order_final && unread.is_empty(),
+        cursor: cursor.map(|cursor| format!("{cursor}~{}", topic.id)),
+        stopped: page.stop,
         // The next page scans again what this one has scanned beyond its cursor.
-        "scannedRecords": passed.min(page.scanned.records as i64),
-        "scannedBytes": page.scanned.bytes,
-        "passedOffsets": passed,
-        "remainingOffsets": left(&scans),
-        "unreadPartitions": unread,
-        "isRecreated": is_recreated,
-        "decodeError": page.decode_error,
-        "filterDoubt": query.filter.doubt(),
-        "skippedRecords": skipped,
-        "unstableRecords": unstable,
-        "warnings": warnings.to_json(),
-    }))
+        scanned_records: passed.min(page.scanned.records as i64),
+        scanned_bytes: page.scanned.bytes as u64,
+        passed_offsets: passed,
+        remaining_offsets: left(&scans),
+        unread_partitions: unread.into_iter().collect(),
+        is_recreated,
+        decode_error: page.decode_error,
+        filter_doubt: query.filter.doubt(),
+        skipped_records: skipped,
+        unstable_records: unstable,
+        warnings: warnings.list(),
+    })
 }
 
 /// How the keys and values of the newest records decode, by `Part`. `None` stands for null.

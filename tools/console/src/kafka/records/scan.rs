@@ -12,6 +12,7 @@ use super::decode::{Decoder, Scanned, split};
 use super::entry::Entry;
 use super::pace::{Pace, SEARCH_FETCH_BYTES};
 use super::partition_scan::PartitionScan;
+use crate::api::records::Stop;
 use crate::call::{Failure, Kind};
 use crate::kafka::brokers::Brokers;
 use crate::kafka::warnings::{Warnings, checked};
@@ -44,23 +45,6 @@ const ROUND_BYTES_MAX: usize = 8 << 20;
 const ALONE_MISS_COUNT: usize = 2;
 const MISS_COUNT_MAX: usize = 4;
 const MISSING: &str = "Some records could not be read";
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stop {
-    End,
-    Limit,
-    Budget,
-}
-
-impl Stop {
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::End => "end",
-            Self::Limit => "limit",
-            Self::Budget => "budget",
-        }
-    }
-}
 
 pub struct Page {
     pub entries: Vec<Entry>,
@@ -323,7 +307,8 @@ fn is_unreadable(data: &PartitionData<'_>) -> bool {
         .any(|code| code.code() == data.error_code)
 }
 
-/// Fetches without a session, and by topic id, so that no record is from a later topic of the same name. A part is a partition, an offset and a size.
+/// Fetches without a session, and by topic id, so that no record is from a later topic of the same name. A
+/// part is a partition, an offset and a size.
 pub fn fetch(
     connection: &mut Connection,
     topic: &Topic,

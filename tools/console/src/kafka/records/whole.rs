@@ -4,12 +4,14 @@
 //! truncated.
 
 use super::decode::{DECOMPRESSED_BYTES_MAX, decompressed, describe};
-use super::entry::{decode_part, decoded_json};
+use super::entry::{decode_part, shown_decoded};
 use super::scan::fetch;
+use crate::api::lists::Int64;
+use crate::api::records::{self as api, PayloadEncoding};
 use crate::call::{Call, Failure, Kind};
 use crate::kafka::context::{Context, leader_of};
 use crate::kafka::incarnation;
-use crate::kafka::page::{int64, known};
+use crate::kafka::page::known;
 use crate::kafka::warnings::checked;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -17,7 +19,6 @@ use decode::{Decoded, Part};
 use protocol::ErrorCode;
 use protocol::compress::{Codec, Scratch};
 use protocol::records::{HEAD_SIZE, Header, LegacyError, MixedBatch, Records, peek_header};
-use serde_json::{Value, json};
 use std::fmt;
 use std::ops::RangeInclusive;
 
@@ -55,26 +56,29 @@ struct Fetched {
     batch: Vec<u8>,
 }
 
-/// The `WholeRecord` of `api/records.rs`.
-pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+pub fn get(call: &Call, context: &mut Context<'_>) -> Result<api::WholeRecord, Failure> {
     let at = Position::parse(call.required("topic")?, call.param("topicId"), call.required("record")?)?;
     let record = Reader::default().read(context, &at)?;
     let key = record.key.as_deref();
     let value = record.value.as_deref();
     let mut detector = context.access.detector(&at.topic);
-    let headers = record.headers.iter().map(|(name, value)| {
-        json!({"name": String::from_utf8_lossy(name), "value": value.as_deref().map(|it| payload(it, None))})
-    });
-    let mut response =
-        json!({"partition": at.partition, "offset": int64(at.offset), "timestamp": known(record.timestamp)});
-    for (name, part, bytes) in [("key", Part::Key, key), ("value", Part::Value, value)] {
+    let mut decoded = |part, bytes| {
         let headers = record.headers.iter().map(|(key, value)| Header { key, value: value.as_deref() });
-        response[name] =
-            bytes.map(|bytes| payload(bytes, decode_part(&mut detector, part, bytes, key, headers))).into();
-    }
-    response["headers"] = headers.collect();
-    response["headerCount"] = record.headers.len().into();
-    Ok(response)
+        payload(bytes, decode_part(&mut detector, part, bytes, key, headers))
+    };
+    let headers = record.headers.iter().map(|(name, value)| api::Header {
+        name: String::from_utf8_lossy(name).into_owned(),
+        value: value.as_deref().map(|bytes| payload(bytes, None)),
+    });
+    Ok(api::WholeRecord {
+        partition: at.partition,
+        offset: Int64(at.offset),
+        timestamp: known(record.timestamp),
+        key: key.map(|bytes| decoded(Part::Key, bytes)),
+        value: value.map(|bytes| decoded(Part::Value, bytes)),
+        headers: headers.collect(),
+        header_count: record.headers.len(),
+    })
 }
 
 impl Position {
@@ -181,18 +185,14 @@ fn find(batch: &[u8], offset: i64) -> Result<Option<WholeRecord>, String> {
 }
 
 /// Text with control characters is sent as Base64, because JSON takes six bytes for each of them.
-fn payload(bytes: &[u8], decoded: Option<Decoded>) -> Value {
+fn payload(bytes: &[u8], decoded: Option<Decoded>) -> api::Payload {
     let is_plain = bytes.iter().all(|byte| *byte >= b' ' || byte.is_ascii_whitespace());
     let (encoding, data) = match std::str::from_utf8(bytes) {
-        Ok(text) if is_plain => ("utf8", text.to_owned()),
-        _ => ("base64", STANDARD.encode(bytes)),
+        Ok(text) if is_plain => (PayloadEncoding::Utf8, text.to_owned()),
+        _ => (PayloadEncoding::Base64, STANDARD.encode(bytes)),
     };
-    let mut payload = json!({"encoding": encoding, "sizeBytes": bytes.len(), "truncated": false});
-    payload["data"] = data.into();
-    if let Some(decoded) = decoded {
-        payload["decoded"] = decoded_json(&decoded, false);
-    }
-    payload
+    let decoded = decoded.map(|decoded| shown_decoded(decoded, false));
+    api::Payload { encoding, data, size_bytes: bytes.len(), truncated: false, decoded }
 }
 
 #[cfg(test)]
