@@ -241,7 +241,7 @@ mod tests {
             "smoke --bootstrap-server=h:1 --rate 7 --duration 31s --warmup 0 --set=topics=2 --output a.json";
         let Ok(Command::Run(args)) = read(line) else { panic!() };
         let workload = Workload::load(&args.workload, &args.overrides).unwrap();
-        assert_eq!((workload.rate, workload.duration_s, workload.warmup_s, workload.topics), (7, 31, 0, 2));
+        assert_eq!((workload.rate, workload.duration_s, workload.warmup_s, workload.topics()), (7, 31, 0, 2));
         assert_eq!(args.output.as_deref(), Some("a"));
     }
 

@@ -7,6 +7,7 @@ use crate::Props;
 use crate::host::LoadMeter;
 use crate::payload::{STAMP_HEADER, Stamp};
 use crate::shared::Shared;
+use crate::workload::Kind;
 use kafka_client::consumer::{Consumer, Fetched, Subscription};
 use kafka_client::failure::Exception;
 use std::sync::atomic::Ordering::Relaxed;
@@ -14,15 +15,10 @@ use std::time::{Duration, Instant};
 
 const POLL: Duration = Duration::from_millis(100);
 
-/// The topic and the subscription of consumer number `index`.
-pub fn subscription_of(shared: &Shared, index: usize) -> (usize, usize) {
-    let group = index / shared.workload.consumers_per_subscription;
-    (group / shared.workload.subscriptions_per_topic, group % shared.workload.subscriptions_per_topic)
-}
-
 /// Runs consumer number `index` until the run closes.
 pub fn run(shared: &Shared, index: usize, props: Props) -> Result<(), Exception> {
-    let (topic, subscription) = subscription_of(shared, index);
+    let (topic, subscription) = shared.workload.subscription_of(index);
+    let kind = shared.workload.kind_of(topic);
     let client = shared.workload.producers() + index;
     let mut consumer =
         Consumer::new(props, Subscription::Topics(vec![shared.topics[topic].clone()]))?.with_fetch_sessions();
@@ -44,14 +40,14 @@ pub fn run(shared: &Shared, index: usize, props: Props) -> Result<(), Exception>
         let Some(mut fetched) = fetched else { continue };
 
         let partition = fetched.partition as usize;
-        let unexpected = read_stamps(shared, &mut fetched, now_us, &mut records)?;
+        let unexpected = read_stamps(kind, &mut fetched, now_us, &mut records)?;
         consumer.consumed(&fetched.topic, fetched.partition, fetched.position());
         // The tally stays locked until the ledger is updated too. So once the main thread has seen records in
         // the ledger, its next collection of the tallies includes them.
         let mut tally = shared.tally(client);
         tally.unexpected += unexpected;
         // Partitions that were added during the run have no ledger, and no producer of this run.
-        if partition >= shared.workload.partitions_per_topic {
+        if partition >= kind.partitions_per_topic {
             continue;
         }
         let mut ledger = shared.ledger(topic, partition);
@@ -72,7 +68,7 @@ pub fn run(shared: &Shared, index: usize, props: Props) -> Result<(), Exception>
 
 /// Replaces `records` by the offset, stamp and size of each record of this run. Returns the count of others.
 pub fn read_stamps(
-    shared: &Shared,
+    kind: &Kind,
     fetched: &mut Fetched,
     now_us: u64,
     records: &mut Vec<(i64, Stamp, usize)>,
@@ -84,7 +80,7 @@ pub fn read_stamps(
         let in_header = || record.headers?.find(|header| header.key == STAMP_HEADER)?.value;
         let stamp = Stamp::decode(value).or_else(|| Stamp::decode(in_header()?));
         let is_ours = |stamp: &Stamp| {
-            usize::from(stamp.producer) < shared.workload.producers_per_topic
+            usize::from(stamp.producer) < kind.producers_per_topic
                 && stamp.intended_us <= now_us
                 && stamp.sequence < 1 << 48
         };

@@ -23,6 +23,7 @@ mod reread;
 mod result;
 mod run;
 mod saved;
+mod schedule;
 mod shared;
 mod summary;
 mod target;
@@ -121,8 +122,8 @@ fn create_and_measure(args: &RunArgs, workload: &Workload, target: &mut Target) 
         "Run {} of {}: topics {}, partitions {}, producers {}, consumers {}",
         target.id,
         workload.name,
-        workload.topics,
-        workload.topics * workload.partitions_per_topic,
+        workload.topics(),
+        workload.partitions(),
         workload.producers(),
         workload.consumers()
     ));

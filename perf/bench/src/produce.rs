@@ -7,9 +7,10 @@
 //! - a transactional record is acknowledged when its transaction has committed.
 
 use crate::host::LoadMeter;
-use crate::payload::{STAMP_HEADER, STAMP_SIZE, Stamp};
-use crate::shared::{Schedule, Shared};
-use crate::workload::Keys;
+use crate::payload::{KEY_COUNT, STAMP_HEADER, STAMP_SIZE, Stamp, skewed_partition};
+use crate::schedule::Schedule;
+use crate::shared::Shared;
+use crate::workload::{Keys, Kind, ProducerRole};
 use crate::{Props, explain};
 use kafka_client::failure::Exception;
 use kafka_client::producer::{BatchResult, Producer, ProducerRecord, partition_of_key};
@@ -38,13 +39,16 @@ struct Mark {
 struct Worker<'a> {
     shared: &'a Shared,
     client: usize,
-    topic: usize,
+    role: ProducerRole,
+    kind: &'a Kind,
     producer: Producer<Mark>,
     rng: Rng,
     value: Vec<u8>,
     /// The next sequence number of each partition.
     sequences: Vec<u64>,
     next_key: usize,
+    /// Counts the records from a random start. It chooses their sizes and skewed partitions.
+    turn: u64,
     /// Records without a key go to one partition until they fill a batch.
     sticky: usize,
     sticky_size: usize,
@@ -65,20 +69,23 @@ pub fn run(
     props: Props,
     transaction_ms: Option<u64>,
 ) -> Result<(), Exception> {
-    let workload = &shared.workload;
+    let role = shared.workload.producer(client);
+    let kind = &shared.workload.kinds[role.kind];
     let mut rng = Rng::new(client as u64);
     let mut worker = Worker {
         shared,
         client,
-        topic: client % workload.topics,
+        role,
+        kind,
         producer: Producer::new(props)?,
         value: Vec::new(),
-        sequences: vec![0; workload.partitions_per_topic],
-        next_key: rng.below(shared.payloads.keys.len() as u64) as usize,
-        sticky: rng.below(workload.partitions_per_topic as u64) as usize,
+        sequences: vec![0; kind.partitions_per_topic],
+        next_key: rng.below(KEY_COUNT as u64) as usize,
+        turn: rng.below(1 << 32),
+        sticky: rng.below(kind.partitions_per_topic as u64) as usize,
         sticky_size: 0,
         pending: 0,
-        transaction_us: transaction_ms.map(|ms| ms * 1000),
+        transaction_us: transaction_ms.or(kind.transaction_ms).map(|ms| ms * 1000),
         commit_due_us: None,
         uncommitted: Vec::new(),
         blocked_us: 0,
@@ -104,7 +111,7 @@ impl Worker<'_> {
         if self.transaction_us.is_some() {
             self.producer.init_transactions()?;
         }
-        let topic = &self.shared.topics[self.topic];
+        let topic = &self.shared.topics[self.role.topic];
         for partition in 0..self.sequences.len().min(PROBES_MAX) {
             let probe = ProducerRecord {
                 topic,
@@ -124,19 +131,20 @@ impl Worker<'_> {
     fn run_schedule(&mut self, schedule: Schedule) -> Result<(), Exception> {
         let shared = self.shared;
         let workload = &self.shared.workload;
-        let size_max = workload.size_max() + RECORD_OVERHEAD;
+        let size_max = self.kind.size_max() + RECORD_OVERHEAD;
         // Bounds the memory of the `Mark` kept for each pending record. `buffer.memory` alone does not,
         // because a compressed record can be smaller than its `Mark`.
         let pending_max = self.producer.config().buffer_size_max / size_of::<Mark>();
-        let backlog_max = (BACKLOG_BYTES_MAX / workload.size_mean().max(64)).max(16)
-            * workload.subscriptions_per_topic as u64;
-        let mut number = self.client as u64;
+        let backlog_max = (BACKLOG_BYTES_MAX / workload.size_mean().max(64)).max(16) as f64;
+        let backlog_max = (backlog_max * workload.subscriptions_mean()) as u64;
+        let own = schedule.of_kind(workload, self.role.kind);
+        let mut number = self.role.first;
         let mut meter = LoadMeter::new(shared.now_us());
         let mut woken_us = 0;
         loop {
             let now_us = shared.now_us();
             let end_us = shared.end_us.load(Relaxed);
-            let intended_us = schedule.due_us(number).unwrap_or(now_us.max(schedule.start_us));
+            let intended_us = own.due_us(number).unwrap_or(now_us.max(schedule.start_us));
             if intended_us >= end_us || now_us.saturating_sub(CATCH_UP_US) >= end_us {
                 break;
             }
@@ -152,7 +160,8 @@ impl Worker<'_> {
                 intended_us.max(woken_us + WAKE_INTERVAL_US_MIN)
             } else if !self.producer.has_capacity(size_max)
                 || self.pending >= pending_max
-                || (schedule.rate == 0 && shared.backlog() > backlog_max)
+                || (schedule.rate == 0
+                    && (shared.backlog() > backlog_max || !shared.proportion.try_take(self.role.kind)))
             {
                 let mut tally = shared.tally(self.client);
                 tally.send_delay_us_max = tally.send_delay_us_max.max(now_us - intended_us);
@@ -160,7 +169,7 @@ impl Worker<'_> {
                 self.blocked_us
             } else {
                 self.send(intended_us, now_us)?;
-                number += workload.producers() as u64;
+                number += self.kind.producers() as u64;
                 self.take_responses();
                 continue;
             };
@@ -181,22 +190,24 @@ impl Worker<'_> {
 
     fn send(&mut self, intended_us: u64, now_us: u64) -> Result<(), Exception> {
         let shared = self.shared;
-        let keys = &self.shared.payloads.keys;
-        let payload = shared.payloads.pick(&mut self.rng);
-        self.next_key = (self.next_key + 1) % keys.len();
-        let key = match shared.workload.keys {
+        self.turn += 1;
+        let payload = shared.payloads.pick(self.role.kind, self.turn, &mut self.rng);
+        self.next_key = (self.next_key + 1) % KEY_COUNT;
+        let key = match self.kind.keys {
             Keys::None => None,
-            Keys::RoundRobin => Some(&keys[self.next_key][..]),
-            Keys::Random => Some(&keys[self.rng.below(keys.len() as u64) as usize][..]),
+            Keys::RoundRobin => Some(self.next_key),
+            Keys::Random => Some(self.rng.below(KEY_COUNT as u64) as usize),
         };
+        let key = key.map(|index| shared.payloads.key(index, self.kind.key_size));
         // The partition is chosen here because the stamp counts per partition.
-        let partition = match key {
-            Some(key) => partition_of_key(key, self.sequences.len()),
-            None => self.sticky_partition(payload.len()),
+        let partition = match (skewed_partition(self.kind, self.turn), key) {
+            (Some(partition), _) => partition,
+            (None, Some(key)) => partition_of_key(key, self.sequences.len()),
+            (None, None) => self.sticky_partition(payload.len()),
         };
         let sequence = self.sequences[partition];
         self.sequences[partition] += 1;
-        let stamp = Stamp { intended_us, producer: self.index(), sequence }.encode();
+        let stamp = Stamp { intended_us, producer: self.role.index, sequence }.encode();
         let header = [Header { key: STAMP_HEADER, value: Some(&stamp) }];
         self.value.clear();
         self.value.extend_from_slice(payload);
@@ -207,7 +218,7 @@ impl Worker<'_> {
             }
             None => &header,
         };
-        let topic = &shared.topics[self.topic];
+        let topic = &shared.topics[self.role.topic];
         let value = Some(&self.value[..]);
         let record =
             ProducerRecord { topic, partition: Some(partition as i32), timestamp: None, key, value, headers };
@@ -245,10 +256,6 @@ impl Worker<'_> {
         self.sticky
     }
 
-    fn index(&self) -> u16 {
-        (self.client / self.shared.workload.topics) as u16
-    }
-
     fn take_responses(&mut self) {
         while let Some(delivered) = self.producer.delivered() {
             match &delivered.failure {
@@ -283,12 +290,12 @@ impl Worker<'_> {
         let now_us = self.shared.now_us();
         self.pending -= marks.len();
         let sequences = marks.iter().map(|mark| mark.sequence);
-        let mut ledger = shared.ledger(self.topic, delivered.partition as usize);
-        ledger.acknowledge(self.index(), sequences);
+        let mut ledger = shared.ledger(self.role.topic, delivered.partition as usize);
+        ledger.acknowledge(self.role.index, sequences);
         ledger.acknowledged_end =
             ledger.acknowledged_end.max(delivered.base_offset.saturating_add(marks.len() as i64));
         drop(ledger);
-        shared.settled.fetch_add(marks.len() as u64, Relaxed);
+        shared.settle(self.kind, marks.len());
         let mut tally = shared.tally(self.client);
         for mark in marks {
             tally.publish.record(now_us - mark.intended_us, 1);
@@ -298,7 +305,7 @@ impl Worker<'_> {
 
     fn fail(&mut self, count: usize, error: &Exception) {
         self.pending -= count;
-        self.shared.settled.fetch_add(count as u64, Relaxed);
+        self.shared.settle(self.kind, count);
         self.shared.first_failure.get_or_init(|| explain(error));
         self.shared.tally(self.client).failed += count as u64;
     }

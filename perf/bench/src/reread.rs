@@ -22,10 +22,11 @@ const POLL: Duration = Duration::from_millis(500);
 /// `ledgers` is a range of partition indexes, numbered across all topics. Runs until those partitions are
 /// read or the run closes.
 pub fn run(shared: &Shared, ledgers: Range<usize>, props: Props) -> Result<(), Exception> {
-    let per_topic = shared.workload.partitions_per_topic;
-    let ledger = |index: usize| shared.ledger(index / per_topic, index % per_topic);
-    let name = |index: usize| (shared.topics[index / per_topic].clone(), (index % per_topic) as i32);
-    let mut pending: BTreeMap<PartitionName, usize> = ledgers.map(|index| (name(index), index)).collect();
+    let ledger = |(topic, index): (usize, usize)| shared.ledger(topic, index);
+    let name = |(topic, index): (usize, usize)| (shared.topics[topic].clone(), index as i32);
+    let own = shared.workload.partition_indexes().take(ledgers.end).skip(ledgers.start);
+    let mut pending: BTreeMap<PartitionName, (usize, usize)> =
+        own.map(|index| (name(index), index)).collect();
     let mut cluster = admin(&props)?;
     let mut consumer = Consumer::new(props, Subscription::Partitions(pending.keys().cloned().collect()))?;
     let mut records = Vec::new();
@@ -40,7 +41,7 @@ pub fn run(shared: &Shared, ledgers: Range<usize>, props: Props) -> Result<(), E
             && let Some(mut fetched) = consumer.poll(Instant::now() + POLL)?
         {
             let Some(index) = pending.get(&(fetched.topic.clone(), fetched.partition)) else { continue };
-            read_stamps(shared, &mut fetched, shared.now_us(), &mut records)?;
+            read_stamps(shared.workload.kind_of(index.0), &mut fetched, shared.now_us(), &mut records)?;
             let stored = &mut ledger(*index).stored;
             let before = stored.read.position;
             records.iter().for_each(|&(offset, stamp, _)| stored.insert(offset, stamp));

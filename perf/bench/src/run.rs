@@ -6,7 +6,8 @@
 use crate::args::RunArgs;
 use crate::produce::CATCH_UP_US;
 use crate::result::{Check, Interval, Run};
-use crate::shared::{Schedule, Shared, Tally};
+use crate::schedule::Schedule;
+use crate::shared::{Shared, Tally};
 use crate::summary::{count, millis};
 use crate::target::Target;
 use crate::verdict::{self, Observed};
@@ -64,25 +65,20 @@ impl Clients {
         let shared = Arc::new(Shared::new(workload.clone(), target.topics.clone()));
         let mut clients = Self { shared: shared.clone(), producers: Vec::new(), consumers: Vec::new() };
         for index in 0..workload.consumers() {
-            let (topic, subscription) = consume::subscription_of(&shared, index);
+            let (topic, subscription) = workload.subscription_of(index);
             let props = target.consumer_props(topic, subscription);
             let work = move |shared: &Shared| consume::run(shared, index, props);
             clients.consumers.push(spawn(&shared, format!("consumer {index}"), work)?);
         }
         for index in 0..workload.producers() {
-            let props = target.producer_props(index);
+            let props = target.producer_props_of(&workload.kinds[workload.producer(index).kind], index);
             let transaction_ms = args.transaction_ms;
             let work = move |shared: &Shared| produce::run(shared, index, props, transaction_ms);
             clients.producers.push(spawn(&shared, format!("producer {index}"), work)?);
         }
-        let members = workload.consumers_per_subscription.max(1);
-        let partitions = workload.partitions_per_topic;
         let timeout_s = args.timeout_s.max(SETUP_SECONDS_MIN);
         loop {
-            let is_stable = shared.assigned.chunks(members).all(|group| {
-                let counts = group.iter().map(|count| count.load(Relaxed)).filter(|count| *count > 0);
-                counts.clone().count() == members.min(partitions) && counts.sum::<usize>() == partitions
-            });
+            let is_stable = shared.are_groups_stable();
             let is_connected = shared.producers_ready.load(Relaxed) == workload.producers();
             if signals::is_stopped() {
                 return Err("interrupted before the start".into());
@@ -110,7 +106,7 @@ impl Clients {
         let workload = &self.shared.workload;
         let mut run = describe(args, workload, target);
         // A compacted topic rejects records without a key.
-        let is_compacted = !matches!(workload.keys, Keys::None) && target.is_compacted();
+        let is_compacted = workload.kinds.iter().all(|kind| kind.keys != Keys::None) && target.is_compacted();
         let schedule = Schedule { start_us: shared.now_us() + LEAD_US, rate: workload.rate };
         run.started_ms = calendar::now() as u64 + LEAD_US / 1000;
         if workload.backlog_bytes == 0 && workload.duration_s > 0 {
@@ -145,17 +141,20 @@ impl Clients {
         check.failed = all.failed;
         check.unexpected = all.unexpected;
         check.pending = all.sent.saturating_sub(check.acknowledged + check.failed);
-        check.unsent = schedule.count_before(shared.end_us.load(Relaxed)).saturating_sub(all.sent);
+        check.unsent = schedule.count_before(workload, shared.end_us.load(Relaxed)).saturating_sub(all.sent);
         run.check = check;
         run.is_interrupted = signals::is_stopped();
         run.error = shared.fatal.get().cloned();
         observed.first_failure = shared.first_failure.get().cloned();
         observed.producers = workload.producers() as u64;
-        observed.subscriptions = if run.is_checked { workload.subscriptions_per_topic as u64 } else { 0 };
+        let (due_rate, subscriptions) = schedule.measured_means(workload, run.seconds);
+        observed.due_rate = Some(due_rate);
+        observed.subscriptions = subscriptions;
         observed.backlog_kept =
             (workload.backlog_bytes / workload.size_mean()) as f64 * (1.0 - workload.backlog_drain_ratio);
-        observed.transaction_ms = args.transaction_ms.unwrap_or(0);
+        observed.transaction_ms = args.transaction_ms.unwrap_or(workload.transaction_ms_max());
         verdict::judge(&mut run, &observed);
+        run.warnings.extend(workload.caveats(&target.producer_props(0)));
         run.publish = observed.measured.publish;
         run.end_to_end = observed.measured.end_to_end;
         run
@@ -261,7 +260,7 @@ impl Clients {
         if self.is_aborted() || self.consumers.is_empty() {
             return Vec::new();
         }
-        let ends = target.end_offsets(shared.workload.partitions_per_topic);
+        let ends = target.end_offsets(&shared.workload);
         self.wait(timeout, || {
             shared.ledgers().zip(&ends).all(|(ledger, end)| {
                 ledger.subscriptions.iter().all(|one| {
@@ -272,11 +271,7 @@ impl Clients {
         });
         // With `acks=1` the high watermark can lag behind an acknowledged record, so the end offsets are
         // fetched again before a record counts as lost.
-        if are_consumed() || self.is_aborted() {
-            ends
-        } else {
-            target.end_offsets(shared.workload.partitions_per_topic)
-        }
+        if are_consumed() || self.is_aborted() { ends } else { target.end_offsets(&shared.workload) }
     }
 
     /// Reads all partitions again into the ledgers. The error says why that is incomplete.
@@ -349,7 +344,7 @@ fn spawn(
 fn next_phase(phase: Phase, workload: &Workload, second: u64, backlog: u64) -> Phase {
     let full = workload.backlog_bytes / workload.size_mean();
     // Some records are always in flight at this rate, so a backlog of this size counts as drained.
-    let floor = (workload.rate * workload.subscriptions_per_topic as u64 / 10).max(1000);
+    let floor = ((workload.rate as f64 * workload.subscriptions_mean() / 10.0) as u64).max(1000);
     let drained = ((full as f64 * (1.0 - workload.backlog_drain_ratio)) as u64).max(floor);
     match phase {
         Phase::Warmup if second < workload.warmup_s => Phase::Warmup,

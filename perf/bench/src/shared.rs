@@ -7,7 +7,8 @@
 use crate::latency::Latency;
 use crate::ledger::Ledger;
 use crate::payload::Payloads;
-use crate::workload::Workload;
+use crate::schedule::{Proportion, Schedule};
+use crate::workload::{Kind, Workload};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
@@ -21,6 +22,7 @@ pub struct Shared {
     epoch: Instant,
     /// Set once all clients are ready.
     pub schedule: OnceLock<Schedule>,
+    pub proportion: Proportion,
     /// No record is due at or after this time. It only decreases.
     pub end_us: AtomicU64,
     /// Consumers stop fetching, to build a backlog.
@@ -32,6 +34,8 @@ pub struct Shared {
     pub assigned: Vec<AtomicUsize>,
     /// Records that were acknowledged or have failed.
     pub settled: AtomicU64,
+    /// The same records, once for each of their subscriptions.
+    consumable: AtomicU64,
     /// Records that consumers have read or skipped, over all subscriptions. Lost records count too, or the
     /// backlog would never reach zero.
     pub passed: AtomicU64,
@@ -42,16 +46,8 @@ pub struct Shared {
     /// Why the first record failed.
     pub first_failure: OnceLock<String>,
     /// By topic and partition.
-    ledgers: Vec<Mutex<Ledger>>,
+    ledgers: Vec<Vec<Mutex<Ledger>>>,
     tallies: Vec<Mutex<Tally>>,
-}
-
-/// When records are due: number `n`, counted over all producers, at `start + n / rate`.
-#[derive(Clone, Copy, Debug)]
-pub struct Schedule {
-    pub start_us: u64,
-    /// 0: every record is due as soon as a producer can take it.
-    pub rate: u64,
 }
 
 /// The counts and latencies since the last collection.
@@ -77,24 +73,30 @@ pub struct Tally {
 
 impl Shared {
     pub fn new(workload: Workload, topics: Vec<String>) -> Self {
-        let partitions = 0..workload.topics * workload.partitions_per_topic;
+        let ledgers = |kind: &Kind| {
+            (0..kind.partitions_per_topic)
+                .map(|_| Mutex::new(Ledger::new(kind.subscriptions_per_topic)))
+                .collect()
+        };
         let tallies = 0..(workload.producers() + workload.consumers()).min(TALLIES_MAX);
         Self {
             payloads: Payloads::new(&workload),
             topics,
             epoch: Instant::now(),
             schedule: OnceLock::new(),
+            proportion: Proportion::new(&workload),
             end_us: AtomicU64::new(u64::MAX),
             is_paused: AtomicBool::new(false),
             is_closing: AtomicBool::new(false),
             producers_ready: AtomicUsize::new(0),
             assigned: (0..workload.consumers()).map(|_| AtomicUsize::new(0)).collect(),
             settled: AtomicU64::new(0),
+            consumable: AtomicU64::new(0),
             passed: AtomicU64::new(0),
             reread: AtomicU64::new(0),
             fatal: OnceLock::new(),
             first_failure: OnceLock::new(),
-            ledgers: partitions.map(|_| Mutex::new(Ledger::new(workload.subscriptions_per_topic))).collect(),
+            ledgers: workload.topic_kinds().map(ledgers).collect(),
             tallies: tallies.map(|_| Mutex::default()).collect(),
             workload,
         }
@@ -110,17 +112,35 @@ impl Shared {
 
     /// Records that are still to be consumed, over all subscriptions.
     pub fn backlog(&self) -> u64 {
-        let due = self.settled.load(Relaxed) * self.workload.subscriptions_per_topic as u64;
-        due.saturating_sub(self.passed.load(Relaxed))
+        self.consumable.load(Relaxed).saturating_sub(self.passed.load(Relaxed))
+    }
+
+    /// Counts records that were acknowledged or have failed.
+    pub fn settle(&self, kind: &Kind, count: usize) {
+        self.settled.fetch_add(count as u64, Relaxed);
+        self.consumable.fetch_add((count * kind.subscriptions_per_topic) as u64, Relaxed);
+    }
+
+    /// Whether every group has spread all partitions of its topic over its members.
+    pub fn are_groups_stable(&self) -> bool {
+        let mut assigned = self.assigned.iter().map(|count| count.load(Relaxed));
+        self.workload.kinds.iter().all(|kind| {
+            let members = kind.consumers_per_subscription;
+            let partitions = kind.partitions_per_topic;
+            (0..kind.topics * kind.subscriptions_per_topic).all(|_| {
+                let counts: Vec<usize> = assigned.by_ref().take(members).filter(|count| *count > 0).collect();
+                counts.len() == members.min(partitions) && counts.iter().sum::<usize>() == partitions
+            })
+        })
     }
 
     pub fn ledger(&self, topic: usize, partition: usize) -> MutexGuard<'_, Ledger> {
-        lock(&self.ledgers[topic * self.workload.partitions_per_topic + partition])
+        lock(&self.ledgers[topic][partition])
     }
 
     /// By topic and partition, locked one at a time.
     pub fn ledgers(&self) -> impl Iterator<Item = MutexGuard<'_, Ledger>> {
-        self.ledgers.iter().map(lock)
+        self.ledgers.iter().flatten().map(lock)
     }
 
     /// `client` counts the producers first, then the consumers.
@@ -137,18 +157,6 @@ impl Shared {
             sum.add(&taken);
         }
         sum
-    }
-}
-
-impl Schedule {
-    pub fn due_us(self, number: u64) -> Option<u64> {
-        let after_us = (u128::from(number) * 1_000_000).checked_div(self.rate.into())?;
-        Some(self.start_us + after_us as u64)
-    }
-
-    /// How many records are due before `end_us`.
-    pub fn count_before(self, end_us: u64) -> u64 {
-        (u128::from(end_us.saturating_sub(self.start_us)) * u128::from(self.rate)).div_ceil(1_000_000) as u64
     }
 }
 
@@ -170,19 +178,4 @@ impl Tally {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn count_before_returns_the_number_of_records_due_before_a_time() {
-        for (rate, end_us) in [(3, 1_000_500), (7, 2_345_678), (3_000_000, 501), (1000, 0)] {
-            let schedule = Schedule { start_us: 500, rate };
-            let first_not_due = (0..).find(|number| schedule.due_us(*number) >= Some(end_us));
-            assert_eq!(Some(schedule.count_before(end_us)), first_not_due);
-        }
-        assert_eq!(Schedule { start_us: 0, rate: 0 }.due_us(5), None);
-    }
 }

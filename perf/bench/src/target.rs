@@ -6,7 +6,7 @@
 
 use crate::args::RunArgs;
 use crate::produce::RECORD_OVERHEAD;
-use crate::workload::{TUNABLES, Workload};
+use crate::workload::{Kind, TUNABLES, Workload};
 use crate::{Props, explain, note};
 use kafka_client::admin::configs::Resource;
 use kafka_client::admin::offsets::{LATEST, PartitionName};
@@ -42,6 +42,8 @@ pub struct Target {
     pub topics: Vec<String>,
     name: String,
     props: Props,
+    /// The client configs that the command line sets, which win over those of a kind.
+    given_keys: Vec<String>,
     is_transactional: bool,
     replication_factor: i16,
 }
@@ -49,9 +51,11 @@ pub struct Target {
 impl Target {
     /// Checks the configs and finds the brokers. Creates nothing.
     pub fn connect(args: &RunArgs, workload: &Workload) -> Result<Self, Exception> {
+        let mut given = client_config::load(args.command_config.as_deref(), client_config::ALL)?;
+        given.extend(client_config::checked(args.properties.clone(), client_config::ALL)?);
+        let given_keys = given.keys().cloned().collect();
         let mut props = workload.client_config.clone();
-        props.extend(client_config::load(args.command_config.as_deref(), client_config::ALL)?);
-        props.extend(client_config::checked(args.properties.clone(), client_config::ALL)?);
+        props.extend(given);
         for key in RESERVED.iter().filter(|key| props.remove(**key).is_some()) {
             warn(&format!("ignoring {key:?}: the benchmark chooses it."));
         }
@@ -72,7 +76,7 @@ impl Target {
         props.entry("client.id".into()).or_insert("corelog-bench".into());
         props.insert("auto.offset.reset".into(), "earliest".into());
         props.insert("allow.auto.create.topics".into(), "false".into());
-        if args.transaction_ms.is_some() {
+        if args.transaction_ms.is_some() || workload.transaction_ms_max() > 0 {
             props.insert("isolation.level".into(), "read_committed".into());
         }
         let id = format!("{:016x}", RandomState::new().hash_one(std::process::id()));
@@ -82,11 +86,15 @@ impl Target {
             settings: Props::new(),
             topics: Vec::new(),
             props,
+            given_keys,
             is_transactional: args.transaction_ms.is_some(),
             replication_factor: 0,
         };
         ConsumerConfig::new(&target.props)?;
         let producer = ProducerConfig::new(&target.producer_props(0))?;
+        for kind in &workload.kinds {
+            ProducerConfig::new(&target.producer_props_of(kind, 0))?;
+        }
         if record_size > producer.buffer_size_max.min(producer.request_size_max) {
             let cause = format!(
                 "buffer.memory and max.request.size must be at least {record_size} for this workload"
@@ -123,7 +131,18 @@ impl Target {
     pub fn producer_props(&self, index: usize) -> Props {
         let mut props = self.props.clone();
         if self.is_transactional {
-            props.insert("transactional.id".into(), format!("{}-producer-{index}", self.name));
+            props.insert("transactional.id".into(), self.transactional_id(index));
+        }
+        props
+    }
+
+    pub fn producer_props_of(&self, kind: &Kind, index: usize) -> Props {
+        let mut props = self.producer_props(index);
+        props.extend(
+            kind.producer_config.clone().into_iter().filter(|(key, _)| !self.given_keys.contains(key)),
+        );
+        if kind.transaction_ms.is_some() {
+            props.insert("transactional.id".into(), self.transactional_id(index));
         }
         props
     }
@@ -139,12 +158,12 @@ impl Target {
         cluster.set_timeout(Duration::from_secs(args.timeout_s));
         let configs: Vec<(&str, &str)> =
             args.topic_configs.iter().map(|(key, value)| (&**key, &**value)).collect();
-        for index in (0..workload.topics).take_while(|_| !signals::is_stopped()) {
+        for (index, kind) in workload.topic_kinds().enumerate().take_while(|_| !signals::is_stopped()) {
             let name = format!("{}-{index}", self.name);
             let mut attempts = 0;
             let result = cluster.call("createTopics", Route::Controller, |connection| {
                 attempts += 1;
-                let partitions = workload.partitions_per_topic as i32;
+                let partitions = kind.partitions_per_topic as i32;
                 match connection.create_topic(&name, partitions, self.replication_factor, &configs) {
                     // On a retry, TOPIC_ALREADY_EXISTS means that an earlier attempt created the topic.
                     Err(error)
@@ -166,12 +185,9 @@ impl Target {
     }
 
     /// The high watermarks by topic and partition; `None` where the cluster does not report one.
-    pub fn end_offsets(&self, partitions: usize) -> Vec<Option<i64>> {
-        let of_topic = |topic: &String| {
-            let topic = topic.clone();
-            (0..partitions).map(move |index| (topic.clone(), index as i32))
-        };
-        let wanted: Vec<_> = self.topics.iter().flat_map(of_topic).collect();
+    pub fn end_offsets(&self, workload: &Workload) -> Vec<Option<i64>> {
+        let name = |(topic, index): (usize, usize)| (self.topics[topic].clone(), index as i32);
+        let wanted: Vec<_> = workload.partition_indexes().map(name).collect();
         self.admin()
             .map_or_else(|_| vec![None; wanted.len()], |mut cluster| offsets(&mut cluster, &wanted, LATEST))
     }
@@ -204,10 +220,11 @@ impl Target {
             }
             // A group that cannot be deleted is harmless: it has no offsets left, so the coordinator expires
             // it.
-            let subscriptions = workload.subscriptions_per_topic;
-            let _ = (0..self.topics.len() * subscriptions).try_for_each(|index| {
-                cluster.delete_group(&self.group(index / subscriptions, index % subscriptions))
-            });
+            let _ =
+                workload.topic_kinds().take(self.topics.len()).enumerate().try_for_each(|(topic, kind)| {
+                    (0..kind.subscriptions_per_topic)
+                        .try_for_each(|index| cluster.delete_group(&self.group(topic, index)))
+                });
             Ok::<_, Exception>(())
         };
         // After a signal the admin client makes one attempt only.
@@ -216,6 +233,10 @@ impl Target {
         {
             warn(&format!("the topics {}-* were not deleted: {}", self.name, explain(&error)));
         }
+    }
+
+    fn transactional_id(&self, index: usize) -> String {
+        format!("{}-producer-{index}", self.name)
     }
 
     fn group(&self, topic: usize, subscription: usize) -> String {

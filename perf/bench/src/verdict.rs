@@ -18,8 +18,10 @@ pub struct Observed {
     pub first_failure: Option<String>,
     pub producers: u64,
     pub transaction_ms: u64,
-    /// Subscriptions per topic.
-    pub subscriptions: u64,
+    /// The schedule's rate in the measured time, which bursts can move away from the target.
+    pub due_rate: Option<f64>,
+    /// How many groups read a record, on average.
+    pub subscriptions: f64,
     /// Records that the workload leaves unconsumed on purpose.
     pub backlog_kept: f64,
     /// Why the final check has not read everything again.
@@ -67,8 +69,9 @@ pub fn judge(run: &mut Run, observed: &Observed) {
     run.is_generator_limit = !warnings.is_empty();
 
     // The last record of each producer, and its open transaction, may be acknowledged just after the end.
-    let due =
-        target as f64 * (run.seconds - observed.transaction_ms as f64 / 1000.0) - observed.producers as f64;
+    let due = observed.due_rate.unwrap_or(target as f64)
+        * (run.seconds - observed.transaction_ms as f64 / 1000.0)
+        - observed.producers as f64;
     let is_slow = run.rates[0] * run.seconds < RATE_HELD_MIN * due;
     let is_behind = measured.send_delay_us_max > BEHIND_US_MAX;
     run.is_rate_held = !(is_slow || is_behind || run.check.unsent > 0);
@@ -80,7 +83,7 @@ pub fn judge(run: &mut Run, observed: &Observed) {
             measured.send_delay_us_max as f64 / 1e6
         ));
     }
-    let offered = run.rates[0] * observed.subscriptions as f64;
+    let offered = run.rates[0] * observed.subscriptions;
     let consumable = offered * (run.seconds - IN_FLIGHT_S - observed.transaction_ms as f64 / 1000.0)
         - observed.backlog_kept;
     if run.rates[2] * run.seconds < (RATE_HELD_MIN * consumable).floor() {
@@ -139,7 +142,8 @@ mod tests {
 
     #[test]
     fn consumers_that_fall_behind_are_warned_of() {
-        let is_warned = |subscriptions, consumed, backlog_kept| {
+        let is_warned = |subscriptions: u8, consumed, backlog_kept| {
+            let subscriptions = subscriptions.into();
             let mut run = Run {
                 target_rate: 1000,
                 seconds: 10.0,
