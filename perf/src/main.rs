@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use perf::generator::endpoint::Endpoint;
 use perf::measurements::beside::{self, Pace, Run};
-use perf::measurements::cluster::{controllers, failover, network, replicated, reset, trouble};
+use perf::measurements::cluster::{controllers, failover, fleet, network, replicated, reset, trouble};
 use perf::measurements::headline::{self, ROWS, Row, keyed, pages};
 use perf::measurements::side_by_side::{self, Comparison};
 use perf::measurements::{
@@ -63,6 +63,7 @@ fn main() -> ExitCode {
             "growth" => growth(&options),
             "beside" => beside(&options),
             "neighbours" => neighbours(&options),
+            "fleet" => fleet(&options),
             "many" => many(&options),
             "transactions" => small_transactions(&options),
             "groups" => groups(&options),
@@ -424,6 +425,23 @@ fn security(options: &Options<'_>) -> io::Result<()> {
         return Err(io::Error::other("the bare server has no TLS: --servers needs corelog or kafka"));
     }
     options.conclude(&run.setup, security::measure(&run))
+}
+
+fn fleet(options: &Options<'_>) -> io::Result<()> {
+    let is_quick = options.has("--quick");
+    let topics = options.positive("--topics", if is_quick { 400 } else { 20_000 })?;
+    let run = fleet::Run {
+        setup: Setup { has_zgc: options.adds_zgc(), ..options.setup()? },
+        rows: options.rows(&fleet::ROWS, fleet::Row::name)?,
+        sizes: fleet::Sizes::new(topics, options.number("--local-topics")?)?,
+        rounds: options.number("--rounds")?.unwrap_or(if is_quick { 1 } else { 3 }),
+        seconds: options.positive("--seconds", if is_quick { 3.0 } else { 13.0 })?,
+        baseline: options.baseline_with(&[], if is_quick { 3.0 } else { 300.0 })?,
+        before: options.path("--baseline")?,
+    };
+    let is_partial = ["--only", "--servers", "--topics"].iter().any(|option| options.has(option));
+    let is_trial = is_quick || is_partial || run.rounds < rig::pairing::ROUNDS_MIN;
+    options.conclude_as(&run.setup, fleet::compare(&run), is_trial)
 }
 
 fn many(options: &Options<'_>) -> io::Result<()> {

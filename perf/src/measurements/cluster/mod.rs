@@ -5,6 +5,7 @@ pub mod controllers;
 mod elections;
 pub mod failover;
 mod fake_broker;
+pub mod fleet;
 pub mod network;
 pub(crate) mod partitions;
 pub mod replicated;
