@@ -24,6 +24,7 @@ mod services;
 mod settings;
 mod start;
 mod view;
+mod workload;
 
 use args::Exit;
 use cli::{Command, generate, stop};

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 /// From the top down. A floor is one or more modules; a module is on the floor of its longest listed prefix.
 const FLOORS: &[&str] = &[
     "main", "lib", "cli", "commands", "start", "node", "format", "settings", "admin", "metrics", "services",
-    "view", "args", "output", "log", "os", "build", "commit",
+    "view", "workload", "args", "output", "log", "os", "build", "commit",
 ];
 const SHARDS_FLOORS: &[&str] = &[
     "lib",

@@ -9,7 +9,6 @@
 
 mod cluster;
 mod configs;
-mod estimate;
 mod jmx;
 mod jolokia;
 mod protocols;
@@ -50,7 +49,7 @@ Options:
   --json                        Print one JSON object
 
 For a password on JMX or Jolokia, set CORELOG_JMX_USER=NAME:PASSWORD. If it may read the topics, --workload
-measures the size of some records; otherwise it estimates the size from the growth of the logs.
+reads up to 512 MiB of the new records; otherwise it estimates their size from the growth of the logs.
 
 Exit code: 0 if there is no blocker, otherwise 1; also 1 if the workload was not written.
 

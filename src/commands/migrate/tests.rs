@@ -4,7 +4,6 @@ use super::configs::Configs;
 use super::protocols::{self, Beans, Source};
 use super::report::Report;
 use super::survey::{Node, Survey, TopicConfig};
-use super::workload::{self, Growth};
 use super::{Options, examine, judge};
 use kafka_client::admin::configs::Entry;
 use kafka_client::admin::offsets::MAX_TIMESTAMP;
@@ -460,19 +459,4 @@ fn a_zookeeper_broker_is_found_without_any_permission() {
         json!(["DescribeConfigs on all topics", "DescribeConfigs on the cluster"])
     );
     find(&report, "unseen", "The log dirs");
-}
-
-#[test]
-fn samples_follow_the_records() {
-    let growth = |index, offsets, bytes| Growth {
-        partition: ("t".to_owned(), index),
-        leader: 1,
-        leader_epoch: 0,
-        offsets,
-        bytes,
-    };
-    let growths = [growth(0, 10..310, Some(300 * 170)), growth(1, 0..100, None)];
-    let points: Vec<_> =
-        workload::points(&growths, 4).iter().map(|(it, offset)| (it.partition.1, *offset)).collect();
-    assert_eq!(points, [(0, 60), (0, 160), (0, 260), (1, 50)]);
 }

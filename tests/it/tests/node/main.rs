@@ -38,3 +38,4 @@ mod tool_fixes;
 mod tools;
 mod transactions;
 mod volume;
+mod workloads;

@@ -3,7 +3,7 @@
 //! A log grows by its records and by one header per batch. No API without Read counts the batches, so their
 //! share is inferred from steps: the growth from one poll to the next, which may hide any number of batches.
 
-use super::workload::{Growth, Records};
+use super::{Growth, Records, Source};
 use protocol::records::BATCH_OVERHEAD;
 use std::collections::BTreeMap;
 
@@ -16,8 +16,9 @@ pub type Step = (i64, i64);
 /// By topic. A topic that was polled in vain has an empty list.
 pub type Steps = BTreeMap<String, Vec<Step>>;
 
-/// `None` if the growth of no log is known.
-pub fn estimate(growths: &[Growth], steps: &Steps) -> Option<Records> {
+/// By topic, without those of which the growth of no log is known. Topics that were not polled get the mean
+/// share of headers of the others.
+pub fn estimate(growths: &[Growth], steps: &Steps) -> BTreeMap<String, Records> {
     // By topic: its new offsets, and the offsets and bytes of the partitions whose growth is known.
     let mut topics: BTreeMap<&str, (f64, f64, f64)> = BTreeMap::new();
     for growth in growths {
@@ -28,9 +29,9 @@ pub fn estimate(growths: &[Growth], steps: &Steps) -> Option<Records> {
             sums.2 += bytes as f64;
         }
     }
-    // Sums over all offsets, and over those of the polled topics.
-    let mut count = 0.0;
-    let mut stored = 0.0;
+    // Each topic's stored bytes per offset, and the headers among them if it was polled.
+    let mut means = Vec::new();
+    // Sums over the offsets of the polled topics.
     let mut polled = 0.0;
     let mut least = 0.0;
     let mut most = 0.0;
@@ -39,27 +40,26 @@ pub fn estimate(growths: &[Growth], steps: &Steps) -> Option<Records> {
         let of_steps = || steps?.iter().copied().reduce(|sum, it| (sum.0 + it.0, sum.1 + it.1));
         let mean = (offsets > 0.0).then(|| bytes / offsets);
         let Some(mean) = mean.or_else(|| of_steps().map(|sum| sum.1 as f64 / sum.0 as f64)) else { continue };
-        count += weight;
-        stored += weight * mean;
-        if let Some(steps) = steps {
-            let (low, high) = header_bytes(mean, steps);
+        let headers = steps.map(|steps| header_bytes(mean, steps));
+        means.push((topic, mean, headers));
+        if let Some((low, high)) = headers {
             polled += weight;
             least += weight * low;
             most += weight * high;
         }
     }
-    let (least, most) = if polled > 0.0 { (least / polled, most / polled) } else { (0.0, HEADER as f64) };
-    let size = |headers: f64| {
-        let record = stored / count - headers;
-        // A record has seven fields beside its data. Two are lengths, which take a second byte from 64 on.
-        (record - if record < 71.0 { 7.0 } else { 9.0 }).max(1.0)
-    };
-    (count > 0.0).then(|| Records {
-        size_bytes: size(least),
-        size_bytes_min: Some(size(most)).filter(|min| min * 1.1 < size(least)),
-        is_estimate: true,
-        ..Records::default()
-    })
+    let of_others = if polled > 0.0 { (least / polled, most / polled) } else { (0.0, HEADER as f64) };
+    let records = means.into_iter().map(|(topic, mean, headers)| {
+        let (least, most) = headers.unwrap_or(of_others);
+        let size = |headers: f64| {
+            let record = mean - headers;
+            // A record has seven fields beside its data. Two are lengths, with a second byte from 64 on.
+            (record - if record < 71.0 { 7.0 } else { 9.0 }).max(1.0)
+        };
+        let source = Source::Logs { size_min: Some(size(most)).filter(|min| min * 1.1 < size(least)) };
+        (topic.to_owned(), Records { sizes: vec![(size(least), 1.0)], source, ..Records::default() })
+    });
+    records.collect()
 }
 
 /// The least and the most bytes per offset that are not records, in a topic with `mean` bytes per offset.
@@ -109,7 +109,7 @@ fn gcd(a: i64, b: i64) -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::migrate::workload::Traffic;
+    use crate::workload::{TopicTraffic, Traffic, file};
     use protocol::records::BatchBuilder;
     use protocol::{Offset, Timestamp};
 
@@ -144,8 +144,9 @@ mod tests {
     }
 
     fn sizes((growth, steps): (Growth, Steps)) -> (f64, Option<f64>) {
-        let records = estimate(&[growth], &steps).unwrap();
-        (records.size_bytes.round(), records.size_bytes_min.map(f64::round))
+        let records = &estimate(&[growth], &steps)["t"];
+        let Source::Logs { size_min } = records.source else { panic!("{records:?}") };
+        (records.size_mean().round(), size_min.map(f64::round))
     }
 
     #[test]
@@ -177,8 +178,10 @@ mod tests {
         assert!(min.unwrap() <= 100.0 && size >= 100.0, "{size} {min:?}");
 
         let (growth, _) = watch(20, |_| 1, |_| 100);
-        let records = estimate(&[growth], &[("t".to_owned(), Vec::new())].into()).unwrap();
-        let file = Traffic { records, ..Traffic::default() }.to_yaml();
+        let records = estimate(&[growth], &[("t".to_owned(), Vec::new())].into()).remove("t").unwrap();
+        let topic =
+            TopicTraffic { rate: 50.0, partition_counts: vec![1.0], records, ..TopicTraffic::default() };
+        let file = file::to_yaml(&Traffic { topics: vec![topic], ..Traffic::default() });
         assert!(file.contains("may be as low as 100.\nmessageSize: 161\n"), "{file}");
     }
 
