@@ -7,6 +7,7 @@
 use super::brokers::{Registry, address};
 use crate::cluster::Cluster;
 use client::{Connection, Error, Security};
+use metadata::features::{METADATA_VERSION, MetadataVersion};
 use protocol::client::api_versions::ApiVersionsRequest;
 use std::collections::BTreeMap;
 use std::thread::{Builder, JoinHandle};
@@ -67,14 +68,35 @@ impl Queries {
 }
 
 pub fn identify(connection: &mut Connection) -> Result<Software, Error> {
-    let request = ApiVersionsRequest {
+    let version = connection.call(&request(), 3)?.corelog_version;
+    Ok(if version.is_empty() { Software::Kafka } else { Software::Corelog(format!("{version:.40}")) })
+}
+
+/// Names the software of any broker for a report. Kafka does not send its version, but the highest
+/// `metadata.version` that it supports has the name of its release.
+pub fn describe(connection: &mut Connection) -> Result<String, Error> {
+    let response = connection.call(&request(), 3)?;
+    if !response.corelog_version.is_empty() {
+        return Ok(format!("Corelog {:.40}", response.corelog_version));
+    }
+    let feature = response.supported_features.iter().find(|feature| feature.name == METADATA_VERSION);
+    let level = feature.map(|feature| MetadataVersion(feature.max_version));
+    Ok(match level {
+        Some(level) if level > MetadataVersion::UNSTABLE => format!("Kafka, metadata.version {}", level.0),
+        Some(level) if level >= MetadataVersion::MIN => {
+            format!("Kafka {}", level.to_string().split('-').next().unwrap_or_default())
+        }
+        _ => "Kafka-compatible, version unknown".to_owned(),
+    })
+}
+
+fn request() -> ApiVersionsRequest<'static> {
+    ApiVersionsRequest {
         client_software_name: "corelog".into(),
         client_software_version: env!("CARGO_PKG_VERSION").into(),
         wants_corelog_version: true,
         ..Default::default()
-    };
-    let version = connection.call(&request, 3)?.corelog_version;
-    Ok(if version.is_empty() { Software::Kafka } else { Software::Corelog(format!("{version:.40}")) })
+    }
 }
 
 /// The listener's protocol is unknown. ApiVersions needs no SASL, so no credentials are sent.
@@ -104,7 +126,7 @@ mod tests {
     use super::*;
     use crate::stub::{self, Reply};
     use protocol::ApiKey;
-    use protocol::client::api_versions::ApiVersionsResponse;
+    use protocol::client::api_versions::{ApiVersionsResponse, SupportedFeatureKey};
 
     #[test]
     fn node_without_the_version_field_is_kafka() {
@@ -119,6 +141,32 @@ mod tests {
         let found =
             addresses.iter().map(|it| identify_controller(it, &Security::default()).unwrap().to_string());
         assert_eq!(Vec::from_iter(found), ["Corelog 9.1.0", "Kafka"]);
+    }
+
+    #[test]
+    fn kafkas_release_is_named_by_its_highest_metadata_version() {
+        let addresses = stub::brokers(4, &[], |request| match request.key {
+            ApiKey::ApiVersions => {
+                let max_version = [21, 33, 999, 0][request.node as usize];
+                let feature =
+                    SupportedFeatureKey { name: METADATA_VERSION.into(), min_version: 1, max_version };
+                let supported_features = Vec::from_iter((max_version > 0).then_some(feature));
+                request.reply(&ApiVersionsResponse { supported_features, ..Default::default() })
+            }
+            _ => Reply::Default,
+        });
+        let connect = |address: &String| {
+            Connection::connect_without_login(
+                address,
+                CLIENT_ID,
+                Duration::from_secs(30),
+                &Security::default(),
+            )
+        };
+        assert_eq!(
+            Vec::from_iter(addresses.iter().map(|address| describe(&mut connect(address).unwrap()).unwrap())),
+            ["Kafka 3.9", "Kafka 4.4", "Kafka, metadata.version 999", "Kafka-compatible, version unknown"]
+        );
     }
 
     #[test]
