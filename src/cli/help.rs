@@ -17,7 +17,7 @@ const TEXTS: &[&[&str]] = &[
     storage_tool::HELPS,
     cluster::HELPS,
     appliance::HELPS,
-    &[bench::HELP, bench::HELP_COMPARE, bench::HELP_MERGE],
+    &[bench::HELP, bench::HELP_CAPACITY, bench::HELP_COMPARE, bench::HELP_MERGE],
     &[link_tools::HELP, strimzi::HELP, doctor::HELP],
     &[traffic::SLOW_REQUESTS_HELP, traffic::CLIENTS_HELP, generate::HELP],
 ];

@@ -1,6 +1,7 @@
 //! The command line of `corelog bench`, and its help. Nothing is read or written here.
 
 use crate::Props;
+use crate::capacity::options::{self, Options};
 use crate::workload::{RATE_MAX, SECONDS_MAX};
 use kafka_client::warning::did_you_mean;
 use std::ops::RangeInclusive;
@@ -9,13 +10,15 @@ pub const HELP: &str = "\
 Measure the throughput and latency of any Kafka-compatible cluster
 
 Usage: corelog bench WORKLOAD --bootstrap-server HOST:PORT [OPTIONS]
+       corelog bench capacity WORKLOAD --budget pN=TIME --bootstrap-server HOST:PORT [OPTIONS]
        corelog bench workloads [WORKLOAD]
        corelog bench compare|merge RESULT.json...
 
 WORKLOAD is an OpenMessaging Benchmark workload file, or a name that `corelog bench workloads` lists. The run
 creates its own topics, checks that every acknowledged record is consumed, deletes the topics, and writes
 NAME.json and NAME.html. Ctrl-C ends it early, with a result. A TIME is written as 90s, 5m or 2h.
-`workloads WORKLOAD` prints a built-in workload, or checks a file.
+`workloads WORKLOAD` prints a built-in workload, or checks a file. `capacity` finds the highest rate that keeps
+a latency budget: see `corelog help bench capacity`.
 
 Options:
   --bootstrap-server LIST       The cluster to load
@@ -44,11 +47,14 @@ Examples:
 ";
 
 pub const HELP_COMPARE: &str = "\
-Show the results of several runs side by side
+Show the results of several runs or capacity searches side by side
 
 Usage: corelog bench compare RESULT.json... [--output NAME]
 
 Prints a table with ratios to the first run, and writes NAME.html. Default: compare
+
+Capacity searches, and runs at several rates, are shown as latency against load instead. Runs with the same
+--label form one line. If all labels differ, the runs of each cluster do.
 ";
 
 pub const HELP_MERGE: &str = "\
@@ -80,11 +86,14 @@ const RUN_OPTIONS: [&str; 16] = [
     "--output",
 ];
 const FILES_MAX: usize = 1000;
+/// It does not quote the extra argument, which may be the rest of an unquoted secret.
+const TWO_WORKLOADS: &str = "more than one WORKLOAD; quote values that contain spaces";
 
 #[derive(Debug, PartialEq)]
 pub enum Command {
     Workloads(Option<String>),
     Run(RunArgs),
+    Capacity(RunArgs, Options),
     Compare { files: Vec<String>, output: String },
     Merge { files: Vec<String>, output: String, label: Option<String> },
 }
@@ -106,12 +115,15 @@ pub struct RunArgs {
     pub timeout_s: u64,
     pub label: Option<String>,
     pub output: Option<String>,
+    /// The run is a step of a search, which shows its own progress.
+    pub is_quiet: bool,
 }
 
 /// The help text, if the arguments contain `--help` or `-h`.
 #[must_use]
 pub fn help(args: &[String]) -> Option<&'static str> {
     let text = match args.first()?.as_str() {
+        "capacity" => options::HELP,
         "compare" => HELP_COMPARE,
         "merge" => HELP_MERGE,
         _ => HELP,
@@ -120,7 +132,9 @@ pub fn help(args: &[String]) -> Option<&'static str> {
 }
 
 pub fn parse(args: &[String]) -> Result<Command, String> {
+    let is_capacity = args.first().is_some_and(|word| word == "capacity");
     let known: &[&str] = match args.first().map(String::as_str) {
+        Some("capacity") => &[&RUN_OPTIONS[..], &options::NAMES].concat(),
         Some("compare") => &["--output"],
         Some("merge") => &["--output", "--label"],
         Some("workloads") => &[],
@@ -128,12 +142,15 @@ pub fn parse(args: &[String]) -> Result<Command, String> {
     };
     let mut run = RunArgs { prefix: "corelog-bench".into(), timeout_s: 60, ..RunArgs::default() };
     let mut words = Vec::new();
-    let mut args = args.iter();
+    let mut search = Options::default();
+    let mut args = args.iter().skip(is_capacity.into());
     while let Some(arg) = args.next() {
         let (option, attached) =
             arg.split_once('=').map_or((arg.as_str(), None), |(option, value)| (option, Some(value)));
         if !arg.starts_with('-') {
             words.push(arg.clone());
+        } else if options::NAMES.contains(&option) && known == RUN_OPTIONS {
+            return Err(format!("{option} is an option of `corelog bench capacity WORKLOAD`"));
         } else if !known.contains(&option) {
             return Err(format!("unknown option '{option}'.{}", did_you_mean(option, known.iter().copied())));
         } else if arg == "--keep-topics" {
@@ -143,12 +160,20 @@ pub fn parse(args: &[String]) -> Result<Command, String> {
                 attached.or_else(|| args.next().map(String::as_str).filter(|next| !next.starts_with("--")));
             let value =
                 value.filter(|value| !value.is_empty()).ok_or_else(|| format!("{option} needs a value"))?;
-            run.set(option, value).map_err(|expected| format!("{option} takes {expected}"))?;
+            let is_of_search = options::NAMES.contains(&option);
+            let result = if is_of_search { search.set(option, value) } else { run.set(option, value) };
+            result.map_err(|expected| format!("{option} takes {expected}"))?;
         }
     }
     let output = |default: &str| run.output.clone().unwrap_or_else(|| default.to_owned());
     match words.split_first().map(|(first, rest)| (first.as_str(), rest)) {
         None => Err("WORKLOAD is missing; `corelog bench workloads` lists those that are built in".into()),
+        Some((workload, [])) if is_capacity && !run.bootstrap_server.is_empty() => {
+            search.budget()?;
+            Ok(Command::Capacity(RunArgs { workload: workload.to_owned(), ..run }, search))
+        }
+        Some((_, [])) if is_capacity => Err("--bootstrap-server is missing".into()),
+        Some(_) if is_capacity => Err(TWO_WORKLOADS.into()),
         Some(("compare" | "merge", files)) if !(1..=FILES_MAX).contains(&files.len()) => {
             Err(format!("name 1 to {FILES_MAX} result files"))
         }
@@ -157,14 +182,20 @@ pub fn parse(args: &[String]) -> Result<Command, String> {
             Ok(Command::Merge { files: files.to_vec(), output: output("merged"), label: run.label })
         }
         Some(("workloads", name @ ([] | [_]))) => Ok(Command::Workloads(name.first().cloned())),
-        // The error does not quote the extra argument, which may be the rest of an unquoted secret.
-        Some((_, [_, ..])) => Err("more than one WORKLOAD; quote values that contain spaces".into()),
+        Some((_, [_, ..])) => Err(TWO_WORKLOADS.into()),
         Some(_) if run.bootstrap_server.is_empty() => Err("--bootstrap-server is missing".into()),
         Some((workload, [])) => Ok(Command::Run(RunArgs { workload: workload.to_owned(), ..run })),
     }
 }
 
 impl RunArgs {
+    /// Shows the progress of a run.
+    pub fn note(&self, text: &str) {
+        if !self.is_quiet {
+            crate::note(text);
+        }
+    }
+
     /// Sets one option. On an invalid value, the error describes the values that the option accepts.
     fn set(&mut self, option: &str, value: &str) -> Result<(), String> {
         let pair = || {
@@ -216,7 +247,7 @@ impl RunArgs {
 }
 
 /// Only zero may go without a unit: the workload's keys are in minutes, so a bare number is ambiguous.
-fn parse_seconds(text: &str) -> Option<u64> {
+pub fn parse_seconds(text: &str) -> Option<u64> {
     if text == "0" {
         return Some(0);
     }
@@ -255,6 +286,17 @@ mod tests {
             ("smoke --label --rate 1", "--label needs a value"),
             ("smoke --keep-topics=no", "--keep-topics takes no value"),
             ("smoke --prefix a/b", "--prefix takes up to 200"),
+            ("smoke --budget p99=1ms", "--budget is an option of `corelog bench capacity"),
+            ("capacity", "WORKLOAD is missing"),
+            ("capacity smoke --budget p99=1ms", "--bootstrap-server is missing"),
+            ("capacity smoke --bootstrap-server h:1", "--budget is missing"),
+            ("capacity smoke --budget 10ms", "--budget takes a percentile"),
+            ("capacity smoke --budget p99=1ms --budget p50=1ms", "--budget takes one budget only"),
+            ("capacity smoke --latency e2e", "--latency takes publish or end-to-end"),
+            ("capacity smoke --max-rate 0", "--max-rate takes a whole number from 1"),
+            ("capacity smoke --step-duration 0", "--step-duration takes a time"),
+            ("capacity smoke --max-disk 5", "--max-disk takes a size"),
+            ("capacity compare a", "more than one WORKLOAD"),
             ("merge", "name 1 to 1000"),
             ("compare a --rate 1", "unknown option"),
         ] {
@@ -270,5 +312,6 @@ mod tests {
             .filter_map(|line| line.split_whitespace().next())
             .collect();
         assert_eq!(listed, RUN_OPTIONS);
+        assert!(options::NAMES.iter().all(|name| options::HELP.contains(&format!("\n  {name} "))));
     }
 }

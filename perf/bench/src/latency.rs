@@ -6,6 +6,8 @@ use hdrhistogram::Histogram;
 const VALUE_US_MAX: u64 = 1 << 40;
 /// Bounds every count in a result file, so that the sums of a merge cannot overflow.
 pub const COUNT_MAX: u64 = 1 << 53;
+/// A percentile with fewer samples above it is mostly chance.
+const SAMPLES_ABOVE_MIN: f64 = 10.0;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Latency(Histogram<u64>);
@@ -35,6 +37,10 @@ impl Latency {
         self.0.len()
     }
 
+    pub fn count_above(&self, limit_us: u64) -> u64 {
+        self.buckets().filter(|(us, _)| *us > limit_us).map(|(_, count)| count).sum()
+    }
+
     /// `None` if the histogram is empty. The 100th percentile is the maximum.
     pub fn percentile_ms(&self, percentile: f64) -> Option<f64> {
         (self.count() > 0).then(|| self.0.value_at_percentile(percentile) as f64 / 1000.0)
@@ -59,6 +65,11 @@ impl Latency {
         let recorded = (self.count() > 0).then(|| self.0.iter_recorded()).into_iter().flatten();
         recorded.map(|bucket| (bucket.value_iterated_to(), bucket.count_at_value()))
     }
+}
+
+/// How many samples a percentile needs. The maximum is exact for any number.
+pub fn samples_min(percentile: f64) -> u64 {
+    if percentile < 100.0 { (SAMPLES_ABOVE_MIN * 100.0 / (100.0 - percentile)).round() as u64 } else { 1 }
 }
 
 #[cfg(test)]

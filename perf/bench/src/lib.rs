@@ -2,19 +2,21 @@
 //! manual.
 //!
 //! Each producer and consumer is a client of `kafka_client` on a thread of its own. `run` drives them;
-//! `result` is what they measured; `summary` and `page` show it. Progress goes to standard error and the
-//! summary to standard output.
+//! `result` is what they measured; `summary` and `page` show it. `capacity` searches over many runs, and
+//! `overlay` shows latency against load. Progress goes to standard error and the summary to standard output.
 
 // The print macros panic if the output cannot be written.
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod args;
+pub mod capacity;
 mod compare;
 mod consume;
 mod host;
 mod latency;
 mod ledger;
 mod merge;
+mod overlay;
 mod page;
 mod payload;
 pub mod plot;
@@ -32,11 +34,14 @@ mod workload;
 mod yaml;
 
 pub use args::{HELP, HELP_COMPARE, HELP_MERGE, help};
+pub use capacity::options::HELP as HELP_CAPACITY;
 pub use host::raise_open_files_limit;
 
 use args::{Command, RunArgs};
+use capacity::{Curve, Search};
 use kafka_client::failure::{ErrorKind, Exception};
 use kafka_client::signals;
+use overlay::Overlay;
 use result::Run;
 use std::io::{self, Write as _};
 use std::path::Path;
@@ -79,8 +84,17 @@ fn execute(command: Command) -> Result<u8, String> {
                 .map(|()| 0)
         }
         Command::Run(args) => benchmark(&args),
+        Command::Capacity(args, options) => {
+            check_output(&args, "capacity-ID")?;
+            search(Search::connect(args, &options)?)
+        }
         Command::Compare { files, output } => {
-            let mut runs = read_results(&files)?;
+            let (curves, mut runs) = read_results(&files)?;
+            if !curves.is_empty() || overlay::has_several_rates(&runs) {
+                let overlay = Overlay::new(&curves.iter().collect::<Vec<_>>(), &runs);
+                write(&format!("{output}.html"), &overlay.html())?;
+                return print(&overlay.text()).map(|()| 0);
+            }
             let labels: Vec<String> = runs.iter().map(|run| run.label.clone()).collect();
             for (run, file) in runs.iter_mut().zip(&files) {
                 if labels.iter().filter(|label| **label == run.label).count() > 1 {
@@ -91,7 +105,11 @@ fn execute(command: Command) -> Result<u8, String> {
             print(&summary::text(&runs)).map(|()| 0)
         }
         Command::Merge { files, output, label } => {
-            let run = merge::merge(&read_results(&files)?, label.as_deref())?;
+            let (curves, runs) = read_results(&files)?;
+            if !curves.is_empty() {
+                return Err("capacity searches cannot be merged; use `corelog bench compare`".into());
+            }
+            let run = merge::merge(&runs, label.as_deref())?;
             let written = std::fs::canonicalize(format!("{output}.json")).ok();
             if let Some(file) =
                 files.iter().find(|file| written.is_some() && std::fs::canonicalize(file).ok() == written)
@@ -105,16 +123,35 @@ fn execute(command: Command) -> Result<u8, String> {
 
 fn benchmark(args: &RunArgs) -> Result<u8, String> {
     let workload = Workload::load(&args.workload, &args.overrides)?;
-    // Tests the output folder first, so that an unwritable folder is reported before the run.
-    let trial = temporary(args.output.as_deref().unwrap_or("bench"));
-    std::fs::write(&trial, "").and_then(|()| std::fs::remove_file(&trial)).map_err(|error| {
-        format!("cannot write the result {}.json: {error}", args.output.as_deref().unwrap_or("bench-ID"))
-    })?;
+    check_output(args, "bench-ID")?;
     let mut target = Target::connect(args, &workload).map_err(|error| explain(&error))?;
     signals::watch();
     let outcome = create_and_measure(args, &workload, &mut target);
     target.clean_up(args, &workload);
     outcome
+}
+
+/// Tests the output folder, so that an unwritable one is reported before the run.
+fn check_output(args: &RunArgs, default: &str) -> Result<(), String> {
+    let output = args.output.as_deref().unwrap_or(default);
+    let trial = temporary(output);
+    std::fs::write(&trial, "")
+        .and_then(|()| std::fs::remove_file(&trial))
+        .map_err(|error| format!("cannot write the result {output}.json: {error}"))
+}
+
+fn search(mut search: Search) -> Result<u8, String> {
+    signals::watch();
+    let curve = search.run(None, &mut |_| true);
+    if let Some(error) = curve.error.as_ref().filter(|_| curve.records == result::Check::default()) {
+        // Not even the first step has started.
+        return Err(error.clone());
+    }
+    let output = search.output();
+    let overlay = Overlay::new(&[&curve], &[]);
+    let json = write(&format!("{output}.json"), &curve.to_json());
+    let html = write(&format!("{output}.html"), &overlay.html());
+    print(&overlay.text()).and(json).and(html).map(|()| curve.exit_code())
 }
 
 fn create_and_measure(args: &RunArgs, workload: &Workload, target: &mut Target) -> Result<u8, String> {
@@ -135,7 +172,7 @@ fn create_and_measure(args: &RunArgs, workload: &Workload, target: &mut Target) 
     }
     let clients = run::Clients::start(args, workload, target)?;
     note("Started");
-    let run = clients.measure(args, target);
+    let run = clients.measure(args, target, &mut |_| false);
     // The report is written before the clients close, since a second Ctrl-C ends the process at once.
     report(&run, &args.output.clone().unwrap_or_else(|| format!("bench-{}", target.id)))
 }
@@ -148,15 +185,22 @@ fn report(run: &Run, output: &str) -> Result<u8, String> {
     print(&summary::text(runs)).and(json).and(html).map(|()| run.exit_code())
 }
 
-fn read_results(files: &[String]) -> Result<Vec<Run>, String> {
-    let read = |file: &String| {
+fn read_results(files: &[String]) -> Result<(Vec<Curve>, Vec<Run>), String> {
+    let mut curves = Vec::new();
+    let mut runs = Vec::new();
+    for file in files {
         if !Path::new(file).exists() {
             return Err(format!("{file}: no such file"));
         }
         let text = kafka_client::files::text(file).map_err(|error| error.message().to_owned())?;
-        Run::from_json(&text).map_err(|error| format!("{file}: {error}"))
-    };
-    files.iter().map(read).collect()
+        let named = |error: String| format!("{file}: {error}");
+        if saved::is_curve(&text) {
+            curves.push(Curve::from_json(&text).map_err(named)?);
+        } else {
+            runs.push(Run::from_json(&text).map_err(named)?);
+        }
+    }
+    Ok((curves, runs))
 }
 
 /// Replaces the file in one step, so that a reader never sees half a result.

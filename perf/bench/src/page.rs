@@ -4,11 +4,11 @@
 //! - the page has no script and loads nothing;
 //! - all text of a result passes through [`escape`].
 
-use crate::compare;
-use crate::latency::Latency;
+use crate::latency::{self, Latency};
 use crate::plot::{self, Across, Scale, Series, escape};
 use crate::result::{Interval, Run};
 use crate::summary::{self, Row};
+use crate::{Props, compare};
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
@@ -25,6 +25,7 @@ h1 { font-size: 1.5em } h2 { font-size: 1.15em; margin-top: 1.6em }
 .plots { display: grid; grid-template-columns: repeat(auto-fill, minmax(min(100%, 460px), 1fr)); gap: 1em; align-items: start }
 .table { overflow-x: auto } table { border-collapse: collapse; font-variant-numeric: tabular-nums; overflow-wrap: normal }
 th, td { padding: .2em .8em; border-bottom: 1px solid #ddd; text-align: right } th[scope=row] { text-align: left; font-weight: normal }
+.text { text-align: left } .settings td, .settings th[scope=col] { overflow-wrap: anywhere; min-width: 4em }
 </style>
 "#;
 
@@ -33,8 +34,8 @@ type OfInterval = fn(&Interval) -> &Latency;
 /// `runs` is not empty.
 pub fn html(runs: &[Run]) -> String {
     let title =
-        if let [run] = runs { escape(&run.label) } else { format!("Comparison of {} runs", runs.len()) };
-    let mut page = format!("{HEAD}<title>{title}</title>\n<h1>{title}</h1>\n");
+        if let [run] = runs { run.label.clone() } else { format!("Comparison of {} runs", runs.len()) };
+    let mut page = begin(&title);
     for warning in compare::warnings(runs) {
         let _ = writeln!(page, "<p class=\"warning\">{}</p>", escape(&warning));
     }
@@ -50,23 +51,35 @@ pub fn html(runs: &[Run]) -> String {
     }
     page += "<h2>Results</h2>\n<p>Latency is counted from the time at which a record was due to be sent. \
              Rates and percentiles leave out the warm-up.</p>\n";
-    page += &table(runs, &summary::rows(runs));
+    let labels: Vec<&str> = runs.iter().map(|run| run.label.as_str()).collect();
+    let rows = summary::rows(runs);
+    page += &table("table", &labels, &rows);
+    let footnote = summary::footnote(rows.iter().flat_map(|(_, cells)| cells));
+    page.extend(footnote.map(|note| format!("<p>{note}</p>\n")));
     let _ = writeln!(page, "<h2>Plots</h2>\n<div class=\"plots\">\n{}</div>\n<h2>Settings</h2>", plots(runs));
-    let keys: BTreeSet<&String> = runs.iter().flat_map(|run| run.settings.keys()).collect();
-    let setting = |key: &String| {
-        (
-            key.clone(),
-            runs.iter().map(|run| run.settings.get(key).map_or("-", |value| value).to_owned()).collect(),
-        )
-    };
-    page + &table(runs, &keys.into_iter().map(setting).collect::<Vec<Row>>()) + "</html>\n"
+    page + &settings(&labels, &runs.iter().map(|run| &run.settings).collect::<Vec<_>>()) + "</html>\n"
 }
 
-fn table(runs: &[Run], rows: &[Row]) -> String {
-    let mut text = String::from("<div class=\"table\"><table>\n");
-    if runs.len() > 1 {
+/// A page up to its first heading.
+pub fn begin(title: &str) -> String {
+    let title = escape(title);
+    format!("{HEAD}<title>{title}</title>\n<h1>{title}</h1>\n")
+}
+
+/// A table with one column of settings for each label. Its cells wrap, so that it fits the page.
+pub fn settings(labels: &[&str], settings: &[&Props]) -> String {
+    let keys: BTreeSet<&String> = settings.iter().flat_map(|one| one.keys()).collect();
+    let row = |key: &String| {
+        (key.clone(), settings.iter().map(|one| one.get(key).map_or("-", |value| value).to_owned()).collect())
+    };
+    table("table settings", labels, &keys.into_iter().map(row).collect::<Vec<Row>>())
+}
+
+fn table(class: &str, labels: &[&str], rows: &[Row]) -> String {
+    let mut text = format!("<div class=\"{class}\"><table>\n");
+    if labels.len() > 1 {
         let headings: String =
-            runs.iter().map(|run| format!("<th scope=\"col\">{}</th>", escape(&run.label))).collect();
+            labels.iter().map(|label| format!("<th scope=\"col\">{}</th>", escape(label))).collect();
         let _ = writeln!(text, "<tr><td></td>{headings}</tr>");
     }
     for (heading, cells) in rows {
@@ -116,8 +129,16 @@ fn plots(runs: &[Run]) -> String {
     {
         let distribution = |run: &Run| {
             let nines = (0..=50).map(|tenths| f64::from(tenths) / 10.0);
-            let points =
-                nines.map(|nines| (nines, latency(run).percentile_ms(100.0 - 100.0 / 10f64.powf(nines))));
+            // The line ends where the samples become too few.
+            let points = nines.map(|nines| {
+                let at = 100.0 - 100.0 / 10f64.powf(nines);
+                (
+                    nines,
+                    latency(run)
+                        .percentile_ms(at)
+                        .filter(|_| latency(run).count() >= latency::samples_min(at)),
+                )
+            });
             Series { name: run.label.clone(), points: points.collect() }
         };
         let series: Vec<Series> = runs.iter().map(distribution).collect();
@@ -161,6 +182,19 @@ mod tests {
         let runs = [sample("a", 1000, 1500), sample("b", 2000, 750)];
         assert!(html(&runs).contains("<td>1,000</td><td>2,000 (2.00x)</td>"));
         assert!(summary::text(&runs).contains("0.75 (0.50x)"));
+    }
+
+    #[test]
+    fn percentiles_from_too_few_samples_are_marked() {
+        let runs = [sample("a", 100, 1500)];
+        for report in [html(&runs), summary::text(&runs)] {
+            // Of 1,000 samples, those are p99.9 and p99.99.
+            assert_eq!(
+                (report.matches("1.50*").count(), report.matches("* Too few samples").count()),
+                (2, 1)
+            );
+        }
+        assert!(!summary::text(&[sample("a", 10_000, 1500)]).contains('*'));
     }
 
     #[test]

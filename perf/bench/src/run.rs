@@ -12,7 +12,7 @@ use crate::summary::{count, millis};
 use crate::target::Target;
 use crate::verdict::{self, Observed};
 use crate::workload::{Keys, Workload};
-use crate::{consume, explain, host, note, produce, reread};
+use crate::{consume, explain, host, produce, reread};
 use kafka_client::failure::Exception;
 use kafka_client::{calendar, signals};
 use std::sync::Arc;
@@ -39,6 +39,9 @@ enum Phase {
     CatchingUp,
     Steady,
 }
+
+/// Gets the tally of each second after the warm-up. If it returns true, the schedule ends there.
+type IsDecided<'a> = &'a mut dyn FnMut(&Tally) -> bool;
 
 /// The client threads of a run, which are told to exit when this is dropped.
 pub struct Clients {
@@ -101,7 +104,7 @@ impl Clients {
     }
 
     /// Runs the workload, and returns a result however it ends.
-    pub fn measure(&self, args: &RunArgs, target: &Target) -> Run {
+    pub fn measure(&self, args: &RunArgs, target: &Target, is_decided: IsDecided<'_>) -> Run {
         let shared = &*self.shared;
         let workload = &self.shared.workload;
         let mut run = describe(args, workload, target);
@@ -116,7 +119,7 @@ impl Clients {
         }
         shared.collect();
         shared.schedule.get_or_init(|| schedule);
-        let (mut all, mut observed) = self.load(args, schedule, &mut run);
+        let (mut all, mut observed) = self.load(args, schedule, &mut run, is_decided);
 
         let ends = self.settle(args, target);
         observed.not_reread = self.reread(args, target, is_compacted).err();
@@ -162,7 +165,13 @@ impl Clients {
 
     /// Follows the schedule to its end, and fills in the rates and the timeline. Returns the sum of all
     /// tallies, and what was observed after the warm-up.
-    fn load(&self, args: &RunArgs, schedule: Schedule, run: &mut Run) -> (Tally, Observed) {
+    fn load(
+        &self,
+        args: &RunArgs,
+        schedule: Schedule,
+        run: &mut Run,
+        is_decided: IsDecided<'_>,
+    ) -> (Tally, Observed) {
         let shared = &*self.shared;
         let workload = &self.shared.workload;
         let mut all = Tally::default();
@@ -183,7 +192,7 @@ impl Clients {
                 );
             }
             if next != phase && line.seconds > 0.0 {
-                note(&progress(phase, &std::mem::take(&mut line), second as f64, all.failed));
+                args.note(&progress(phase, &std::mem::take(&mut line), second as f64, all.failed));
             }
             phase = next;
             shared.is_paused.store(phase == Phase::Filling, Relaxed);
@@ -201,7 +210,7 @@ impl Clients {
             } else if phase == Phase::Filling && now_us - acknowledged_us > args.timeout_s * SECOND_US {
                 shared.fatal.get_or_init(|| format!("no record was acknowledged for {} s", args.timeout_s));
             }
-            if self.is_aborted() {
+            if self.is_aborted() || (phase != Phase::Warmup && is_decided(&tally)) {
                 shared.end_us.fetch_min(now_us, Relaxed);
             }
             is_over = now_us >= shared.end_us.load(Relaxed);
@@ -223,7 +232,7 @@ impl Clients {
             }
             line.append(&interval);
             if is_over || line.seconds.round() as u64 >= PROGRESS_SECONDS {
-                note(&progress(
+                args.note(&progress(
                     phase,
                     &std::mem::take(&mut line),
                     interval.start_s + interval.seconds,
@@ -249,7 +258,7 @@ impl Clients {
     /// ends.
     fn settle(&self, args: &RunArgs, target: &Target) -> Vec<Option<i64>> {
         let shared = &*self.shared;
-        note("Waiting for the last records");
+        args.note("Waiting for the last records");
         let timeout = Duration::from_secs(args.timeout_s);
         let are_sent = || self.producers.iter().all(JoinHandle::is_finished);
         let are_consumed = || audit(shared, &[]).unread == 0;
@@ -281,7 +290,7 @@ impl Clients {
         } else if is_compacted {
             return Err("the topics are compacted".into());
         }
-        note("Reading all records again");
+        args.note("Reading all records again");
         self.shared.ledgers().for_each(|mut ledger| ledger.begin_reread());
         let count = self.shared.ledgers().count();
         let share = count.div_ceil(self.consumers.len().min(READERS_COUNT_MAX));
@@ -371,7 +380,7 @@ fn audit(shared: &Shared, ends: &[Option<i64>]) -> Check {
     check
 }
 
-fn describe(args: &RunArgs, workload: &Workload, target: &Target) -> Run {
+pub fn describe(args: &RunArgs, workload: &Workload, target: &Target) -> Run {
     let own = [
         ("transactions", args.transaction_ms.map_or("none".into(), |ms| format!("of {ms} ms"))),
         ("generator", format!("corelog {}", env!("CARGO_PKG_VERSION"))),

@@ -180,6 +180,30 @@ impl SavedLatency {
     }
 }
 
+/// The serde form of a coarse histogram.
+pub mod coarse {
+    use super::{Latency, SavedLatency};
+    use serde::de::Error;
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    pub fn serialize<S: Serializer>(latency: &Latency, serializer: S) -> Result<S::Ok, S::Error> {
+        SavedLatency::new(latency).serialize(serializer)
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Latency, D::Error> {
+        SavedLatency::deserialize(deserializer)?.read("histogram", Latency::coarse()).map_err(Error::custom)
+    }
+}
+
+/// Whether a text is the result of a capacity search, by its `format`.
+pub fn is_curve(text: &str) -> bool {
+    #[derive(Deserialize)]
+    struct Head {
+        format: String,
+    }
+    serde_json::from_str(text).is_ok_and(|head: Head| head.format == crate::capacity::curve::FORMAT)
+}
+
 fn whole(key: &str, number: u64) -> Result<u64, String> {
     if number <= COUNT_MAX { Ok(number) } else { Err(invalid(key)) }
 }

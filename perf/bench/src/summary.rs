@@ -1,7 +1,8 @@
 //! The table of figures that the terminal and the page both show, with one column for each run.
 
-use crate::latency::Latency;
+use crate::latency::{self, Latency};
 use crate::result::{PERCENTILES, Run};
+use crate::target::SOFTWARE;
 use crate::{compare, visible};
 use std::fmt::Write as _;
 
@@ -22,6 +23,9 @@ pub fn rows(runs: &[Run]) -> Vec<Row> {
             }
             _ => text,
         };
+    if runs.iter().any(|run| run.settings.contains_key(SOFTWARE)) {
+        row("Brokers", &|run| run.settings.get(SOFTWARE).map_or("-".into(), |software| visible(software)));
+    }
     if runs.iter().any(|run| run.ids.len() > 1) {
         row("Merged runs", &|run| run.ids.len().to_string());
     }
@@ -38,13 +42,26 @@ pub fn rows(runs: &[Run]) -> Vec<Row> {
     for (kind, latency) in [("Publish", publish as fn(&Run) -> &Latency), ("End-to-end", end_to_end)] {
         for (name, at) in PERCENTILES {
             let figure = |run: &Run| latency(run).percentile_ms(at);
-            row(&format!("{kind} {name}, ms"), &|run| compared(run, &figure, millis(figure(run))));
+            row(&format!("{kind} {name}, ms"), &|run| compared(run, &figure, percentile(latency(run), at)));
         }
     }
     row("Acknowledged", &|run| count(run.check.acknowledged));
     row("Lost", &|run| if run.is_checked { count(run.check.lost) } else { "not checked".into() });
     row("Duplicates", &|run| if run.is_checked { count(run.check.duplicates) } else { "not checked".into() });
     rows
+}
+
+/// A percentile in milliseconds, with a `*` if it has too few samples.
+pub fn percentile(latency: &Latency, at: f64) -> String {
+    let is_unsure = (1..latency::samples_min(at)).contains(&latency.count());
+    millis(latency.percentile_ms(at)) + if is_unsure { "*" } else { "" }
+}
+
+/// Explains the `*` of [`percentile`], if one of the cells has it.
+pub fn footnote<'a>(mut cells: impl Iterator<Item = &'a String>) -> Option<&'static str> {
+    cells
+        .any(|cell| cell.starts_with(|c: char| c.is_ascii_digit()) && cell.contains('*'))
+        .then_some("* Too few samples: p99 needs 1,000, p99.9 needs 10,000, and so on.")
 }
 
 pub fn publish(run: &Run) -> &Latency {
@@ -94,6 +111,7 @@ pub fn text(runs: &[Run]) -> String {
         }
         text.push('\n');
     }
+    text.extend(footnote(table.iter().flat_map(|(_, cells)| cells)).map(|note| format!("{note}\n")));
     let warnings = compare::warnings(runs);
     if !warnings.is_empty() {
         text.push('\n');

@@ -11,13 +11,16 @@ use crate::{Props, explain, note};
 use kafka_client::admin::configs::Resource;
 use kafka_client::admin::offsets::{LATEST, PartitionName};
 use kafka_client::client_config;
-use kafka_client::cluster::{Cluster, Route};
+use kafka_client::cluster::{Cluster, Node, Route};
 use kafka_client::consumer::ConsumerConfig;
 use kafka_client::failure::Exception;
+use kafka_client::health::software;
 use kafka_client::producer::ProducerConfig;
 use kafka_client::signals;
 use kafka_client::warning::warn;
 use protocol::ErrorCode;
+use protocol::client::describe_log_dirs::DescribeLogDirsRequest;
+use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
@@ -33,6 +36,10 @@ const RESERVED: [&str; 6] = [
 /// The default `buffer.memory` of all producers together.
 const BUFFERS_BYTES_MAX: usize = 1 << 30;
 const ADMIN_TIMEOUT: Duration = Duration::from_secs(10);
+/// For what a broker says of itself, which a run can do without.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
+/// The setting with the brokers' software and version.
+pub const SOFTWARE: &str = "broker software";
 
 pub struct Target {
     pub id: String,
@@ -40,12 +47,13 @@ pub struct Target {
     pub settings: Props,
     /// The topics that this run has created.
     pub topics: Vec<String>,
+    pub brokers: u64,
+    pub replication_factor: i16,
     name: String,
     props: Props,
     /// The client configs that the command line sets, which win over those of a kind.
     given_keys: Vec<String>,
     is_transactional: bool,
-    replication_factor: i16,
 }
 
 impl Target {
@@ -88,6 +96,7 @@ impl Target {
             props,
             given_keys,
             is_transactional: args.transaction_ms.is_some(),
+            brokers: 0,
             replication_factor: 0,
         };
         ConsumerConfig::new(&target.props)?;
@@ -111,10 +120,12 @@ impl Target {
             .props
             .insert("bootstrap.servers".into(), args.bootstrap_server.clone() + &servers.collect::<String>());
         target.replication_factor = args.replication_factor.unwrap_or(nodes.len().clamp(1, 3) as i16);
+        target.brokers = nodes.len().max(1) as u64;
         let effective = [
             ("bootstrap.servers", args.bootstrap_server.clone()),
             ("cluster id", cluster.id()?),
             ("brokers", nodes.len().to_string()),
+            (SOFTWARE, software_of(&mut cluster, &nodes)),
             ("replication factor", target.replication_factor.to_string()),
             ("acks", if producer.acks < 0 { "all".into() } else { producer.acks.to_string() }),
             ("enable.idempotence", producer.is_idempotent.to_string()),
@@ -192,6 +203,22 @@ impl Target {
             .map_or_else(|_| vec![None; wanted.len()], |mut cluster| offsets(&mut cluster, &wanted, LATEST))
     }
 
+    /// The free space of the fullest log dir, among those that the brokers report to this user.
+    pub fn free_bytes(&self) -> Option<u64> {
+        let mut cluster = self.admin().ok()?;
+        cluster.set_timeout(QUERY_TIMEOUT);
+        let request = DescribeLogDirsRequest { topics: Some(Vec::new()), ..Default::default() };
+        let nodes = cluster.nodes().ok()?;
+        let of_broker = |node: &Node| {
+            let free = cluster.call("describeLogDirs", Route::Broker(node.id), |connection| {
+                let dirs = connection.call_highest(&request)?.results;
+                Ok(dirs.iter().filter_map(|dir| u64::try_from(dir.usable_bytes).ok()).min())
+            });
+            free.ok()?
+        };
+        nodes.iter().filter_map(of_broker).min()
+    }
+
     /// Reads `cleanup.policy` from `--topic-config`, or else from the broker if the user may describe
     /// configs.
     pub fn is_compacted(&self) -> bool {
@@ -253,6 +280,14 @@ pub fn admin(props: &Props) -> Result<Cluster, Exception> {
     let mut cluster = Cluster::new(&props["bootstrap.servers"], false, props.clone())?;
     cluster.set_timeout(ADMIN_TIMEOUT);
     Ok(cluster)
+}
+
+/// Each kind of software among the brokers that respond, with its version.
+fn software_of(cluster: &mut Cluster, nodes: &[Node]) -> String {
+    cluster.set_timeout(QUERY_TIMEOUT);
+    let describe = |node: &Node| cluster.call("apiVersions", Route::Broker(node.id), software::describe).ok();
+    let kinds: BTreeSet<String> = nodes.iter().filter_map(describe).collect();
+    if kinds.is_empty() { "unknown".into() } else { Vec::from_iter(kinds).join(", ") }
 }
 
 /// The result of ListOffsets for each partition; `None` where it fails.

@@ -5,7 +5,7 @@ use crate::shared::Tally;
 use crate::summary::{count, millis};
 
 /// A thread with this load has no headroom.
-const SATURATED: f64 = 0.9;
+pub const SATURATED: f64 = 0.9;
 const RATE_HELD_MIN: f64 = 0.98;
 /// Consumers that keep up may still trail by this much when the run ends.
 const IN_FLIGHT_S: f64 = 0.5;
@@ -75,7 +75,22 @@ pub fn judge(run: &mut Run, observed: &Observed) {
     let is_slow = run.rates[0] * run.seconds < RATE_HELD_MIN * due;
     let is_behind = measured.send_delay_us_max > BEHIND_US_MAX;
     run.is_rate_held = !(is_slow || is_behind || run.check.unsent > 0);
-    if !run.is_rate_held {
+    let omitted = run.check.unsent + run.check.pending + run.check.failed;
+    if is_slow && !is_behind && omitted == 0 && !run.is_generator_limit && run.error.is_none() {
+        warnings.push(format!(
+            "Acknowledgements were late: every record was sent and acknowledged, but only {} of {} a second before \
+             the run ended. The slowest took {} ms.",
+            count(run.rates[0].round() as u64),
+            count(target),
+            millis(measured.publish.percentile_ms(100.0))
+        ));
+    } else if !run.is_rate_held && measured.send_delay_us_max < BEHIND_US_MAX / 10 {
+        warnings.push(format!(
+            "The rate was not held: {} of {} records a second were acknowledged.",
+            count(run.rates[0].round() as u64),
+            count(target)
+        ));
+    } else if !run.is_rate_held {
         warnings.push(format!(
             "The rate was not held: {} of {} records a second, with producers up to {:.1} s behind the schedule.",
             count(run.rates[0].round() as u64),
@@ -97,7 +112,6 @@ pub fn judge(run: &mut Run, observed: &Observed) {
     warnings.extend(observed.not_reread.iter().map(|why| {
         format!("Not all records were read again at the end, because {why}. A loss after the first read may be missed.")
     }));
-    let omitted = run.check.unsent + run.check.pending + run.check.failed;
     if omitted > 0 {
         warnings.push(format!(
             "{} records were due and never acknowledged. They have no latency, so the percentiles are too low.",
@@ -138,6 +152,23 @@ mod tests {
         assert_eq!(judged(900.0, |tally| tally.producer_load = 0.99), (false, true, 2));
         assert_eq!(judged(1000.0, |tally| tally.consumer_load = 0.95), (true, true, 1));
         assert_eq!(judged(1000.0, |tally| tally.generator_delay.record(5000, 1)), (true, true, 1));
+    }
+
+    #[test]
+    fn late_acknowledgements_are_not_blamed_on_the_producers() {
+        let warning = |send_delay_us_max, failed| {
+            let mut observed = Observed::default();
+            observed.measured.publish.record(2_000_000, 750);
+            observed.measured.send_delay_us_max = send_delay_us_max;
+            let mut run = Run { target_rate: 50, seconds: 15.0, rates: [40.0; 4], ..Run::default() };
+            run.check.failed = failed;
+            judge(&mut run, &observed);
+            assert!(!run.is_rate_held);
+            run.warnings.remove(0)
+        };
+        assert!(warning(300, 0).starts_with("Acknowledgements were late"));
+        assert!(warning(300, 9).ends_with("40 of 50 records a second were acknowledged."));
+        assert!(warning(3_000_000, 0).ends_with("3.0 s behind the schedule."));
     }
 
     #[test]

@@ -14,24 +14,24 @@ use std::net::SocketAddr;
 use std::process::Command;
 use std::time::Duration;
 
-const FEW_PARTITIONS: [(&str, &str); 2] =
+pub const FEW_PARTITIONS: [(&str, &str); 2] =
     [("offsets.topic.num.partitions", "3"), ("transaction.state.log.num.partitions", "3")];
 
-struct Bench {
+pub struct Bench {
     process: Process,
-    folder: Folder,
+    pub folder: Folder,
 }
 
 impl Bench {
     /// Starts the workload `smoke` at 200 records/s for two seconds. `options` can override that.
-    fn start(address: SocketAddr, options: &str) -> Self {
+    pub fn start(address: SocketAddr, options: &str) -> Self {
         Self::command(&format!(
             "smoke --bootstrap-server {address} --output run --rate 200 --warmup 0 --duration 2s \
              --command-property heartbeat.interval.ms=200 {options}"
         ))
     }
 
-    fn command(line: &str) -> Self {
+    pub fn command(line: &str) -> Self {
         let folder = Folder::new("bench");
         let log = File::create(folder.join("log")).unwrap();
         let mut command = Command::new(it::binary());
@@ -39,24 +39,24 @@ impl Bench {
         Self { process: Process::start(command.stdout(log.try_clone().unwrap()).stderr(log)), folder }
     }
 
-    fn read(&self, name: &str) -> String {
+    pub fn read(&self, name: &str) -> String {
         std::fs::read_to_string(self.folder.join(name)).unwrap()
     }
 
-    fn interrupt(&self) {
+    pub fn interrupt(&self) {
         assert!(it::process::signal(self.process.id(), "INT"));
     }
 
     /// Waits for this exit code, and returns the result if there is one.
     #[track_caller]
-    fn ends_with(&mut self, code: i32) -> Value {
+    pub fn ends_with(&mut self, code: i32) -> Value {
         assert_eq!(self.process.wait().unwrap().code(), Some(code), "{}", self.read("log"));
         std::fs::read(self.folder.join("run.json"))
             .map_or(Value::Null, |bytes| serde_json::from_slice(&bytes).unwrap())
     }
 
     /// Waits until partition 0 of the benchmark's first topic has this many records, and returns the topic.
-    fn wait_for_records(&self, address: SocketAddr, count: i64) -> String {
+    pub fn wait_for_records(&self, address: SocketAddr, count: i64) -> String {
         eventually("the run has written", || {
             let topic = topics(address).into_iter().find(|name| name.starts_with("corelog-bench-"))?;
             (it::probe::end_offset_of(address, &topic, 0)? >= count).then_some(topic)
@@ -68,13 +68,13 @@ fn connect(address: SocketAddr) -> Connection {
     Connection::connect(address, "test", Duration::from_secs(30)).unwrap()
 }
 
-fn topics(address: SocketAddr) -> Vec<String> {
+pub fn topics(address: SocketAddr) -> Vec<String> {
     let mut connection = connect(address);
     let topics = connection.metadata(None).unwrap().topics.into_iter().filter(|topic| !topic.is_internal);
     topics.map(|topic| topic.name.unwrap().into_owned()).collect()
 }
 
-fn count(result: &Value, name: &str) -> u64 {
+pub fn count(result: &Value, name: &str) -> u64 {
     result["records"][name].as_u64().unwrap()
 }
 

@@ -55,7 +55,7 @@ fn format_3_bench_result_can_be_compared() {
     let dir = folder.path().display();
     let table = corelog(&format!("bench compare {dir}/bench.json {dir}/bench.json --output {dir}/compare"));
     let table = Vec::from_iter(table.expect("the result is accepted").split_whitespace()).join(" ");
-    for row in ["Publish p50, ms 6.37 6.37", "End-to-end p99, ms 9.97 9.97", "Acknowledged 40 40"] {
+    for row in ["Publish p50, ms 6.37 6.37", "End-to-end p99, ms 9.97* 9.97*", "Acknowledged 40 40"] {
         assert!(table.contains(row), "{row} is not in {table}");
     }
 }

@@ -2,6 +2,7 @@
 
 mod api_versions;
 mod bench;
+mod bench_capacity;
 mod closed_connections;
 mod connection_limits;
 mod console_api;
