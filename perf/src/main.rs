@@ -10,8 +10,8 @@ use perf::measurements::cluster::{controllers, failover, fleet, network, replica
 use perf::measurements::headline::{self, ROWS, Row, keyed, pages};
 use perf::measurements::side_by_side::{self, Comparison};
 use perf::measurements::{
-    compaction, console, cores, frozen, groups, growth, idle, lagging, manual, many, neighbours, planning,
-    recovery, runtimes, scrape, search, security, share, tiered, transactions,
+    capacity, compaction, console, cores, frozen, groups, growth, idle, lagging, manual, many, neighbours,
+    planning, recovery, runtimes, scrape, search, security, share, tiered, transactions,
 };
 use perf::rig::bare::replicated::{FETCHING_ON_LOOPBACK, Link};
 use perf::rig::baseline::{self, Baseline, Tuning};
@@ -42,6 +42,7 @@ fn main() -> ExitCode {
                 comparison(&options).and_then(|run| options.conclude(&run.setup, runtimes::compare(&run)))
             }
             "keyed" => keyed(&options),
+            "capacity" => capacity(&options),
             "cores" => cores(&options),
             "security" => security(&options),
             "recovery" => recovery(&options),
@@ -331,6 +332,35 @@ fn keyed(options: &Options<'_>) -> io::Result<()> {
         manual::publish(rig::repository())?;
     }
     removed.and(check_rows(failed))
+}
+
+fn capacity(options: &Options<'_>) -> io::Result<()> {
+    let is_quick = options.has("--quick");
+    let trial = std::env::temp_dir().join("corelog-capacity");
+    let run = capacity::Run {
+        setup: options.setup()?,
+        subjects: options.rows(&capacity::SUBJECTS, |subject| subject.name().to_owned())?,
+        sizes: match options.path("--nodes")?.as_deref().and_then(Path::to_str) {
+            None | Some("1,3") => capacity::SIZES.to_vec(),
+            Some("1") => vec![1],
+            Some("3") => vec![3],
+            Some(other) => return Err(io::Error::other(format!("--nodes is 1, 3 or 1,3, not {other}"))),
+        },
+        workload: options.path("--workload")?,
+        long_s: options.number("--seconds")?.or(is_quick.then_some(3)),
+        short_s: options.positive("--step-seconds", if is_quick { 1 } else { 3 })?,
+        rate_min: options.positive("--min-rate", if is_quick { 2020 } else { 500 })?,
+        search_seconds_max: options.positive("--search-seconds", f64::INFINITY)?,
+        warm_seconds_max: options.positive("--warm-seconds", if is_quick { 1.0 } else { 300.0 })?,
+        is_tuned: !options.has("--no-tuning"),
+        is_fresh: options.has("--fresh"),
+        folder: if is_quick && !options.has("--out") { trial } else { options.results_dir()? },
+    };
+    let verdicts = capacity::measure(&run);
+    // The folder does not exist if the saved result was rejected.
+    let _ = std::fs::remove_dir_all(&run.setup.dir);
+    println!("\n{}\nsaved as {}", verdicts?.join("\n"), run.folder.join("capacity.json").display());
+    Ok(())
 }
 
 fn cores(options: &Options<'_>) -> io::Result<()> {

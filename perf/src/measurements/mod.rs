@@ -1,6 +1,7 @@
 //! The measuring commands of `perf`. Each runs its loads on the rig and returns a report.
 
 pub mod beside;
+pub mod capacity;
 pub mod cluster;
 pub mod compaction;
 pub mod console;

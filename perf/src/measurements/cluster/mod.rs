@@ -98,7 +98,7 @@ impl Cluster {
         self.nodes[id].as_ref().ok_or_else(|| io::Error::other(format!("node {id} is down")))
     }
 
-    fn wait_for_brokers(&self) -> io::Result<()> {
+    pub(crate) fn wait_for_brokers(&self) -> io::Result<()> {
         until("all brokers serve", || {
             self.running().try_for_each(|node| {
                 (connect(node.at).ok()?.metadata(Some(&[])).ok()?.brokers.len() == self.nodes.len())
