@@ -21,7 +21,7 @@ SYSTEM_PARTS=$(awk '/^[a-z]/ && $1 != "skip" && $1 != "xfail" && !seen[$1]++ { p
 # These judge rates or pauses, so they run last and alone. So do the takeovers and the mixed resizes: a Kafka
 # coordinator that is replaced while it is short of CPU fences producers, also in a cluster without Corelog
 # (`compat cluster roll-kafka`).
-NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off cluster:duplicates cluster:routine cluster:slow-requests
+NEEDS_QUIET="quotas:all bench:agreement bench:capacity soak:healthy cluster:on-off cluster:duplicates cluster:routine cluster:slow-requests
   cluster:takeover cluster:takeover-4.0 cluster:takeover-3.9 cluster:takeover-secured cluster:resize-kafka cluster:resize-mixed
   migrate:3.6 migrate:3.9 migrate:4.4 it:saturation it:slow-requests it:uptime $SYSTEM_PARTS"
 # The long parts that a release must pass, as patterns: about six hours. The simulator, crashes, upgrades and takeovers
@@ -90,7 +90,7 @@ long_parts() {
     strimzi:{pod,cluster,switch} \
     browser:{all,scale,dead-letters} \
     prometheus:{all,budget} jmx:clients quotas:all \
-    bench:{kafka,agreement} \
+    bench:{kafka,agreement,capacity} \
     memory:remote-index \
     machines:{aarch64,linux-6.1,linux-5.10} \
     "$SYSTEM_PARTS" \
@@ -461,6 +461,7 @@ long_part() {
     fuzz:*) count FUZZ_SECONDS 300 1200; fuzz "$2";;
     bench:kafka) compat bench;;
     bench:agreement) compat bench --full;;
+    bench:capacity) compat bench capacity;;
     soak:healthy) count SOAK_SECONDS 300 1500; compat soak healthy;;
     soak:*)
       need_mounts

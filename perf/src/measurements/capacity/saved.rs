@@ -166,7 +166,9 @@ impl Saved {
         let is_theirs_open = zgc.curve.capacity.at_least || g1.curve.capacity.at_least;
         let bound = match (is_ours_open, is_theirs_open) {
             (true, true) => {
-                return format!("Both figures are lower bounds, so their ratio of {ratio:.2} proves nothing.");
+                return format!(
+                    "Both figures are lower bounds, so their ratio of {ratio:.2} proves nothing."
+                );
             }
             (true, false) => "at least ",
             (false, true) => "at most ",
