@@ -106,7 +106,7 @@ impl Search {
         );
         let (ladder, top) = plan_rates(workload.rate, options, lengths, &disk)?;
         let described = run::describe(&args, &workload, &target);
-        let blank = Curve {
+        let mut blank = Curve {
             format: curve::FORMAT.into(),
             label: described.label,
             budget,
@@ -121,6 +121,7 @@ impl Search {
             error: None,
             steps: Vec::new(),
         };
+        blank.warnings.extend(workload.caveats(&target.producer_props(0)));
         Ok(Self {
             warmup_s: workload.warmup_s,
             args,
@@ -199,8 +200,8 @@ impl Search {
             curve.steps.len() + 1,
             count(rate)
         ));
-        let samples_per_record = budget.latency.choose(1, self.workload.subscriptions_per_topic as u64);
-        let mut watch = Watch::new(budget, seconds, (rate * seconds).saturating_mul(samples_per_record));
+        let samples_per_record = budget.latency.choose(1.0, self.workload.subscriptions_mean());
+        let mut watch = Watch::new(budget, seconds, ((rate * seconds) as f64 * samples_per_record) as u64);
         let mut run = self.load(rate, lead_in_s, seconds, &mut |tally| watch.on_second(tally))?;
         for ((_, sum), (_, count)) in curve.records.fields().into_iter().zip(run.check.fields()) {
             *sum += *count;
@@ -237,7 +238,7 @@ impl Search {
             .map_err(|error| format!("cannot create a topic: {}", explain(&error)))
             .and_then(|()| not_interrupted())
             // ListOffsets waits until the leaders serve. Producers would log a warning for each retry.
-            .map(|()| drop(target.end_offsets(workload.partitions_per_topic)))
+            .map(|()| drop(target.end_offsets(&workload)))
             .and_then(|()| Clients::start(args, &workload, &target))
             .map(|clients| clients.measure(args, &target, is_decided));
         target.clean_up(args, &workload);
