@@ -15,10 +15,10 @@ use it::tiered::{TOPIC, Tiered};
 use it::tmpfs::Tmpfs;
 use protocol::Offset;
 use protocol::client::find_coordinator::FindCoordinatorRequest;
-use protocol::client::metadata::{MetadataRequest, MetadataRequestTopic};
 use protocol::client::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
+use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use serde_json::Value;
 
 use crate::hung_disk::produce;
@@ -71,17 +71,18 @@ fn pause(node: &Node) {
     node.signal("CONT");
 }
 
-/// The request grows until it takes long in this build, or is as large as a request may be.
+/// A shard decodes a Produce in one piece. The request grows until it takes long in this build.
 pub fn keep_busy(node: &Node) {
-    let mut loud = connect(node, "loud");
-    for (count, width) in [(20_000, 6), (60_000, 6), (250_000, 28)] {
-        let topic = |number| MetadataRequestTopic {
-            name: Some(format!("u{number:0width$}").into()),
-            ..Default::default()
-        };
-        let topics = Some((0..count).map(topic).collect());
-        let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
-        if timed(|| drop(loud.call(&request, 9).expect("it gets a response"))) > STALL {
+    for count in [100_000, 1_000_000, 6_000_000] {
+        let mut loud = connect(node, "loud");
+        let partition_data = (0..count).map(|index| PartitionProduceData { index, records: None }).collect();
+        let topic = TopicProduceData { name: "unknown".into(), partition_data, ..Default::default() };
+        let request = ProduceRequest { acks: 0, topic_data: vec![topic], ..Default::default() };
+        let took = timed(|| {
+            loud.send_without_response(&request, 9).expect("the node runs");
+            loud.recv_frame().expect_err("the node closes the connection after an error");
+        });
+        if took > STALL {
             break;
         }
     }
@@ -226,7 +227,7 @@ fn client_that_keeps_the_shard_busy_is_named() {
     let mut node = Node::format("slow-busy", &[("corelog.shards", "1"), ("corelog.slow.request.ms", "40")]);
     let admin = start(&mut node);
     let felt = around(&node, produce_to(2), || keep_busy(&node));
-    assert_explained(admin, "Produce", felt, ("busy-shard", "client loud"));
+    assert_explained(admin, "Produce", felt, ("busy-shard", "Produce of client loud"));
 }
 
 #[test]
