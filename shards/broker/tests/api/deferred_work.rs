@@ -135,3 +135,19 @@ fn wide_fetch_with_an_unknown_partition_is_served_without_a_session() {
     expected.push(ErrorCode::UnknownTopicOrPartition.code());
     assert_eq!(codes, expected);
 }
+
+#[test]
+fn wide_fetch_keeps_the_cold_reads_that_complete_while_it_records_its_results() {
+    let (mut rig, request) = wide_fetch(1);
+    (0..PARTITIONS_COUNT).for_each(|index| rig.produce_sized("t", index, 20_000));
+    rig.restart();
+    rig.pass(100);
+    rig.hold().reads = true;
+    let sent = rig.send(12, &request);
+    rig.pass(10);
+    // All reads complete in one pass, and the first ones end the wait.
+    rig.freeze(0, 1);
+    rig.release();
+    rig.pass(100);
+    assert_eq!(with_records(&mut rig, sent), Some(Vec::from_iter((0..PARTITIONS_COUNT).rev())));
+}

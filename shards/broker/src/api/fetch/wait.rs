@@ -465,11 +465,10 @@ impl FetchWait {
 
     /// Stores a cold read. Returns whether that ends [`Stage::Reading`].
     pub fn on_read(&mut self, token: Token, result: &IoResult<Bytes>) -> bool {
-        let Some(reader) = self.reader.as_mut().filter(|_| self.stage == Stage::Reading) else {
-            return false;
-        };
+        let Some(reader) = &mut self.reader else { return false };
+        // The reads behind the leading ranges may complete in a later stage.
         reader.on_read(token, result);
-        if !reader.leading().all(|range| range.is_ready()) {
+        if self.stage != Stage::Reading || !reader.leading().all(|range| range.is_ready()) {
             return false;
         }
         for range in reader.leading() {
