@@ -189,6 +189,8 @@ impl Partitions {
                 let response =
                     leading::delete_records(table, cx.now, cx.node, requester, key, before, deadline);
                 file_work::start_pending(cx, table, key);
+                // If its checkpoint passed these jobs, a client could queue them faster than they run.
+                file_work::expedite(cx, table, key);
                 response
             }
             PartitionRequest::AlterLogDir { to } => tasks.moves.move_log(cx, table, requester, key, to),

@@ -83,3 +83,19 @@ fn roll_under_flush_messages_passes_the_rolls_of_other_logs() {
     };
     check_behind_rolls(prepare, |rig| (1..3).for_each(|sequence| produce_and_wait(rig, sequence)));
 }
+
+#[test]
+fn delete_records_leaves_no_file_work_behind() {
+    let mut rig = Rig::shards_of(Shape { shards: 1, ..Shape::default() });
+    rig.topic("t", 1, 20);
+    (0..40).for_each(|number| rig.produce_sized("t", number % 20, 50));
+    rig.pass(100);
+    rig.slow_down_syncs(2);
+    let offsets = Vec::from_iter((0..20).map(|index| (index, 1)));
+    let response = rig.request_and_wait(2, &delete_records::request("t", &offsets));
+    for partition in &response.topics[0].partitions {
+        assert_eq!(partition.error_code, 0);
+        let epochs = rig.read(&format!("t-{}/leader-epoch-checkpoint", partition.partition_index)).unwrap();
+        assert!(epochs.ends_with(b" 1\n"), "{}", partition.partition_index);
+    }
+}
