@@ -6,7 +6,9 @@
 //! Invariants:
 //! - the jobs of one log run in submission order, and so do the awaited jobs;
 //! - a [`JobQueue::File`] job neither passes another nor is passed;
-//! - the oldest job runs after `PASSES_COUNT_MAX` others at most.
+//! - the oldest job runs after `PASSES_COUNT_MAX` others at most;
+//! - no job passes one that has waited through `TOTAL_PASSES_COUNT_MAX` passes, so a backlog drains under
+//!   steady awaited work.
 
 use std::collections::VecDeque;
 
@@ -14,34 +16,47 @@ use super::ids::PartitionKey;
 use super::job::JobQueue;
 
 const PASSES_COUNT_MAX: usize = 4;
+const TOTAL_PASSES_COUNT_MAX: u64 = 256;
 
 /// The jobs that wait for one thread. Those of other threads than a file thread keep their order.
 pub struct FileOrder<T> {
-    jobs: VecDeque<(JobQueue, T)>,
+    jobs: VecDeque<Queued<T>>,
     awaited_count: usize,
     /// How many jobs have passed the oldest one.
     passes_count: usize,
+    /// How many jobs have ever run out of turn.
+    total_passes_count: u64,
+}
+
+struct Queued<T> {
+    queue: JobQueue,
+    job: T,
+    /// The `total_passes_count` from which no job passes it.
+    overdue_at: u64,
 }
 
 impl<T> Default for FileOrder<T> {
     fn default() -> Self {
-        Self { jobs: VecDeque::new(), awaited_count: 0, passes_count: 0 }
+        Self { jobs: VecDeque::new(), awaited_count: 0, passes_count: 0, total_passes_count: 0 }
     }
 }
 
 impl<T> FileOrder<T> {
     pub fn push(&mut self, queue: JobQueue, job: T) {
         self.awaited_count += usize::from(is_awaited(queue));
-        self.jobs.push_back((queue, job));
+        let overdue_at = self.total_passes_count + TOTAL_PASSES_COUNT_MAX;
+        self.jobs.push_back(Queued { queue, job, overdue_at });
     }
 
     /// Takes the job that runs next.
     pub fn pop(&mut self) -> Option<T> {
-        let may_pass = self.awaited_count > 0 && self.passes_count < PASSES_COUNT_MAX;
+        let is_overdue = self.jobs.front()?.overdue_at <= self.total_passes_count;
+        let may_pass = self.awaited_count > 0 && self.passes_count < PASSES_COUNT_MAX && !is_overdue;
         let index = if may_pass { self.most_urgent().unwrap_or(0) } else { 0 };
-        let (queue, job) = self.jobs.remove(index)?;
+        let Queued { queue, job, .. } = self.jobs.remove(index)?;
         self.awaited_count -= usize::from(is_awaited(queue));
         self.passes_count = if index == 0 { 0 } else { self.passes_count + 1 };
+        self.total_passes_count += u64::from(index > 0);
         Some(job)
     }
 
@@ -52,9 +67,9 @@ impl<T> FileOrder<T> {
 
     /// The index of the first awaited job, or of the first job of its log. `None` if it cannot pass.
     fn most_urgent(&self) -> Option<usize> {
-        let queues = || self.jobs.iter().map(|(queue, _)| *queue);
+        let queues = || self.jobs.iter().map(|queued| queued.queue);
         let index = queues().position(|queue| !matches!(queue, JobQueue::BackgroundFile(_)))?;
-        match self.jobs[index].0 {
+        match self.jobs[index].queue {
             JobQueue::AwaitedFile(None) => Some(index),
             JobQueue::AwaitedFile(log) => queues().position(|queue| log_of(queue) == log),
             _ => None,

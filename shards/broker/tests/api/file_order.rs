@@ -1,5 +1,7 @@
 //! File work that a client waits for passes the syncs of other partitions' rolled segments.
 
+use broker::messages::file_order::FileOrder;
+use broker::messages::job::JobQueue;
 use metadata::records::Resource;
 use protocol::client::describe_log_dirs::DescribeLogDirsRequest;
 use sim::assemble::Shape;
@@ -98,4 +100,17 @@ fn delete_records_leaves_no_file_work_behind() {
         let epochs = rig.read(&format!("t-{}/leader-epoch-checkpoint", partition.partition_index)).unwrap();
         assert!(epochs.ends_with(b" 1\n"), "{}", partition.partition_index);
     }
+}
+
+#[test]
+fn backlog_drains_under_steady_awaited_work() {
+    const BACKLOG_COUNT: usize = 1_000;
+    let mut order = FileOrder::default();
+    (0..BACKLOG_COUNT).for_each(|_| order.push(JobQueue::BackgroundFile(None), true));
+    let mut finished_count = 0;
+    for _ in 0..BACKLOG_COUNT + 256 {
+        order.push(JobQueue::AwaitedFile(None), false);
+        finished_count += usize::from(order.pop().unwrap());
+    }
+    assert_eq!(finished_count, BACKLOG_COUNT);
 }
