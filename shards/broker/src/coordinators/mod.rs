@@ -776,7 +776,7 @@ impl Coordinators {
         let Some(host) = self.hosts.get_mut(&key).filter(|host| host.timer <= turn.now.mono) else { return };
         host.timer = Mono::NEVER;
         if let State::Serving(served) = &mut host.state {
-            served.tick(turn, &self.view);
+            served.tick(turn, &self.view, host.queue.waiting_since());
         }
         self.load(turn, key);
         self.resume_queued(turn, key);
@@ -813,7 +813,7 @@ impl Coordinators {
         if served.may_append(turn.now.mono) && !std::mem::replace(&mut served.is_dirty, true) {
             self.dirty.push(key);
         }
-        let deadline = served.deadline(!queue.is_empty());
+        let deadline = served.deadline(queue.waiting_since());
         self.arm(turn, key, deadline);
     }
 

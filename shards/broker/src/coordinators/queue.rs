@@ -16,7 +16,7 @@
 use std::collections::VecDeque;
 
 use coordinator::Request;
-use protocol::{ErrorCode, Map};
+use protocol::{ErrorCode, Map, Mono};
 
 use super::{Coordinators, State};
 use crate::messages::coordinator::{AnyRequest, CoordinatorRequest};
@@ -45,12 +45,19 @@ struct Queued {
     /// It has been through [`Coordinators::route`], and the result still holds.
     is_routed: bool,
     items_count: usize,
+    arrived_at: Mono,
 }
 
 impl RequestQueue {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.requests.is_empty()
+    }
+
+    /// When the oldest request has arrived; `NEVER` if there is none.
+    #[must_use]
+    pub fn waiting_since(&self) -> Mono {
+        self.requests.front().map_or(Mono::NEVER, |queued| queued.arrived_at)
     }
 
     /// The coordinator is unloaded, and the next one has verified nothing.
@@ -76,7 +83,9 @@ impl RequestQueue {
             turn.node.metrics.rejected.coordinator_requests += 1;
             return Coordinators::reject(turn, requester, &incoming, ErrorCode::CoordinatorLoadInProgress);
         }
-        let mut queued = Queued { requester, is_routed, items_count: REQUEST_ITEMS_COUNT, incoming };
+        let arrived_at = turn.now.mono;
+        let mut queued =
+            Queued { requester, is_routed, items_count: REQUEST_ITEMS_COUNT, incoming, arrived_at };
         match &queued.incoming.request {
             AnyRequest::Group(Request::WriteMarker(marker)) => {
                 *self.markers_counts.entry(marker.producer_id.0).or_default() += 1;
@@ -186,7 +195,7 @@ impl Coordinators {
                 State::Serving(served) if served.is_busy() => return,
                 State::Serving(served) => {
                     let count = served.entries_count(turn.now, &self.view, &next.incoming.request);
-                    if served.must_pause(turn, count) {
+                    if served.maybe_pause_queue(turn, count) {
                         return;
                     }
                     if count > slices.inline_entries_count {

@@ -68,8 +68,10 @@ pub struct Served {
     events: VecDeque<Event>,
     /// The end of the last pause between loans.
     resume_at: Mono,
-    /// The next work needs a loan, and waits for `resume_at`.
+    /// The next event or tick needs a loan, and waits for `resume_at`.
     is_paused: bool,
+    /// So does the next queued request.
+    is_queue_paused: bool,
     /// Identifies the coordinator in its outgoing requests.
     token: Token,
     pub markers: MarkerQueue,
@@ -116,6 +118,7 @@ impl Served {
             events: VecDeque::new(),
             resume_at: Mono(0),
             is_paused: false,
+            is_queue_paused: false,
             token,
             markers: MarkerQueue::default(),
             share_requests: Map::default(),
@@ -520,15 +523,15 @@ impl Served {
         self.apply_all_outputs(turn, context, out);
     }
 
-    /// Runs one step of the work that is due.
-    pub fn tick(&mut self, turn: &mut Turn<'_>, view: &View) {
+    /// Runs one step of the work that is due. The oldest queued request has arrived at `queued_since`.
+    pub fn tick(&mut self, turn: &mut Turn<'_>, view: &View, queued_since: Mono) {
         self.event_log.maybe_end_window(turn.now.mono, turn.effects);
         self.send_early(turn, turn.now.mono);
         while let Some((number, response)) = self.journal.pop_timed_out(turn.now.mono) {
             let code = group_errors::from_append_error(ErrorCode::RequestTimedOut);
             self.reject(turn, number, response, code);
         }
-        self.advance(turn, view);
+        self.advance(turn, view, queued_since);
         turn.node.metrics.deferred.maintenance_slices +=
             u64::from(self.coordinator_deadline() <= turn.now.mono);
     }
@@ -537,14 +540,14 @@ impl Served {
         self.coordinator().map_or(Mono::NEVER, AnyCoordinator::deadline)
     }
 
-    /// When [`Self::tick`] has work next or, if `has_requests`, a queued request can be handled.
+    /// When [`Self::tick`] has work next, or a queued request can be handled.
     #[must_use]
-    pub fn deadline(&self, has_requests: bool) -> Mono {
+    pub fn deadline(&self, queued_since: Mono) -> Mono {
         // The end of the pass appends the batches of a dirty coordinator.
         let append = if self.journal.has_ready() && !self.is_dirty { self.retry_at } else { Mono::NEVER };
         let host = self.journal.deadline().min(self.markers.deadline()).min(self.event_log.deadline());
         let early = self.early.front().map_or(Mono::NEVER, |(at, ..)| *at);
-        self.work_deadline(has_requests).min(host).min(append).min(early)
+        self.work_deadline(queued_since).min(host).min(append).min(early)
     }
 
     /// Rejects all pending requests with NOT_COORDINATOR.

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use broker::coordinators::partition_of;
 use broker::metrics::DeferredCounts;
 use metadata::records::Record;
 use protocol::ErrorCode;
@@ -17,6 +18,7 @@ use protocol::client::describe_share_group_offsets::{
 };
 use protocol::client::describe_transactions::DescribeTransactionsRequest;
 use protocol::client::end_txn::EndTxnRequest;
+use protocol::client::heartbeat::HeartbeatRequest;
 use protocol::client::init_producer_id::InitProducerIdRequest;
 use protocol::client::initialize_share_group_state::{
     InitializeShareGroupStateRequest, InitializeStateData, PartitionData,
@@ -412,4 +414,55 @@ fn wide_transaction_is_decided_in_a_job_and_its_markers_leave_in_steps() {
     assert_eq!(committed(&mut rig, &["b"]), "b=7,7");
     let describe = DescribeTransactionsRequest { transactional_ids: vec![transactional_id()] };
     assert_eq!(rig.request_and_wait(0, &describe).transaction_states[0].transaction_state, "CompleteCommit");
+}
+
+/// Sends a large commit for `d`, and runs the job that checks it. Later jobs are held.
+fn send_large_commit(rig: &mut Rig) {
+    rig.hold().jobs = true;
+    let place = rig.running().held_jobs();
+    commit(rig, "d", &[7; PARTITIONS_COUNT]);
+    rig.run_job(place);
+}
+
+#[test]
+fn all_due_timers_run_in_the_pause_between_large_requests() {
+    let mut rig = large_cluster(&[]);
+    let names = (0..).map(|number| format!("g{number}")).filter(|name| partition_of(name, 2).0 == 0);
+    let request = |name: String| JoinGroupRequest {
+        group_id: name.into(),
+        session_timeout_ms: SESSION_MS as i32,
+        rebalance_timeout_ms: 60_000,
+        protocol_type: "connect".into(),
+        protocols: vec![JoinGroupRequestProtocol { name: "range".into(), metadata: vec![0; 10].into() }],
+        ..Default::default()
+    };
+    let sent = Vec::from_iter(names.take(10).map(|name| rig.send(3, &request(name))));
+    send_large_commit(&mut rig);
+    rig.pass(2 * DELAY_MS);
+    send_large_commit(&mut rig);
+    rig.run_job(0);
+    rig.pass(5);
+    assert_eq!(counts(&rig).loans, 2);
+    assert_eq!(joined(&mut rig, &sent), Some(vec![(0, 1); 10]));
+}
+
+#[test]
+fn session_does_not_expire_while_its_heartbeat_is_queued() {
+    let mut rig = stable_group();
+    let member_id = described(&mut rig).1.remove(0);
+    rig.pass(SESSION_MS - 3 * DELAY_MS);
+    send_large_commit(&mut rig);
+    send_large_commit(&mut rig);
+    let heartbeat = HeartbeatRequest {
+        group_id: "b".into(),
+        generation_id: 1,
+        member_id: member_id.clone().into(),
+        ..Default::default()
+    };
+    let sent = rig.send(3, &heartbeat);
+    rig.pass(4 * DELAY_MS);
+    rig.run_jobs();
+    rig.pass(100);
+    assert_eq!(rig.take_response(sent).unwrap().error_code, 0);
+    assert_eq!(described(&mut rig).1, [member_id], "only the silent members have expired");
 }

@@ -7,7 +7,10 @@
 //! appending, and the coordinator learns of commits and rollbacks at the end of the loan.
 //!
 //! After 10 ms of loans in a row, the coordinator stays on the shard for a millisecond. So its listings and
-//! reports get their turn under any load.
+//! reports get their turn under any load, and so do its timers.
+//!
+//! Its timers see the time only up to the arrival of the oldest queued request. So no session expires while
+//! its heartbeat waits in the queue.
 //!
 //! Invariant: an event is queued only while the coordinator is lent, or its timer is set.
 
@@ -72,12 +75,15 @@ impl Served {
         self.coordinator().map_or(0, |it| it.request_entries_count(Context { now, view }, request))
     }
 
-    /// Whether work of this size must wait for the end of a pause. The timer is then set for that.
-    pub fn must_pause(&mut self, turn: &Turn<'_>, entries_count: usize) -> bool {
-        let must_pause =
-            entries_count > turn.node.identity.slices.inline_entries_count && turn.now.mono < self.resume_at;
-        self.is_paused |= must_pause;
-        must_pause
+    /// Whether work of this size must wait for the end of a pause.
+    fn must_pause(&self, turn: &Turn<'_>, entries_count: usize) -> bool {
+        entries_count > turn.node.identity.slices.inline_entries_count && turn.now.mono < self.resume_at
+    }
+
+    /// Returns whether the next request, of this size, must wait. The timer is then set for the pause's end.
+    pub fn maybe_pause_queue(&mut self, turn: &Turn<'_>, entries_count: usize) -> bool {
+        self.is_queue_paused = self.must_pause(turn, entries_count);
+        self.is_queue_paused
     }
 
     /// Handles an event at once if it fits in a step, and queues it otherwise.
@@ -92,24 +98,26 @@ impl Served {
     }
 
     /// Runs one step of a loan's outputs, the queued events, or the coordinator's own timers.
-    pub(super) fn advance(&mut self, turn: &mut Turn<'_>, view: &View) {
+    pub(super) fn advance(&mut self, turn: &mut Turn<'_>, view: &View, queued_since: Mono) {
         self.is_paused = false;
+        self.is_queue_paused = false;
         if matches!(self.place, Place::Job(_)) {
             return self.apply_returned(turn, view);
         }
-        let is_tick = self.events.is_empty() && self.coordinator_deadline() <= turn.now.mono;
+        let tick_time = Now { mono: turn.now.mono.min(queued_since), ..turn.now };
+        let is_tick = self.events.is_empty() && self.coordinator_deadline() <= tick_time.mono;
         if is_tick {
             // If no producer id is available yet, the next timeout check gets one.
             self.awaits_id(turn, view, None);
             // A tick that must wait is due again after the pause.
-            self.maybe_run(turn, view, Event::Tick).ok();
+            self.maybe_run(turn, Context { now: tick_time, view }, Event::Tick).ok();
             return;
         }
         let mut spent_count = 0;
         while spent_count < turn.node.identity.slices.step_count
             && let Some(event) = self.events.pop_front()
         {
-            match self.maybe_run(turn, view, event) {
+            match self.maybe_run(turn, Context { now: turn.now, view }, event) {
                 Ok(count) => spent_count += count.max(1),
                 Err(event) => return self.events.push_front(event),
             }
@@ -117,30 +125,38 @@ impl Served {
     }
 
     /// Handles an event in this step or in a job, and returns its entries. Returns the event if it must wait.
-    fn maybe_run(&mut self, turn: &mut Turn<'_>, view: &View, event: Event) -> Result<usize, Event> {
+    fn maybe_run(&mut self, turn: &mut Turn<'_>, context: Context<'_>, event: Event) -> Result<usize, Event> {
         let Some(coordinator) = self.coordinator() else { return Err(event) };
-        let count = coordinator.event_entries_count(Context { now: turn.now, view }, &event);
+        let count = coordinator.event_entries_count(context, &event);
         if self.must_pause(turn, count) {
+            self.is_paused = true;
             return Err(event);
         }
         if count > turn.node.identity.slices.inline_entries_count {
             turn.node.metrics.deferred.event_loans += 1;
-            self.lend(turn, view, Vec::new(), Work::Event(event));
+            self.lend(turn, context, Vec::new(), Work::Event(event));
         } else {
-            self.act(turn, view, |coordinator, context, out| coordinator.on_event(context, event, out));
+            self.act(turn, context.view, |coordinator, _, out| coordinator.on_event(context, event, out));
         }
         Ok(count)
     }
 
-    /// When the coordinator can next handle a timer, an event or, if `has_requests`, a request.
-    pub(super) fn work_deadline(&self, has_requests: bool) -> Mono {
+    /// When the coordinator can next handle a timer, an event, or the request that has been queued since
+    /// `queued_since`, unless that is `NEVER`.
+    pub(super) fn work_deadline(&self, queued_since: Mono) -> Mono {
         let at = match &self.place {
             Place::Job(Loan { stage: Stage::Running(_), .. }) => return Mono::NEVER,
             Place::Job(Loan { stage: Stage::Returned(..), .. }) => return Mono(0),
-            Place::Shard(_) if has_requests || !self.events.is_empty() => Mono(0),
+            Place::Shard(_) if !self.events.is_empty() => Mono(0),
+            // That timer waits for the request.
+            Place::Shard(coordinator) if queued_since < coordinator.deadline() => Mono::NEVER,
             Place::Shard(coordinator) => coordinator.deadline(),
         };
-        if self.is_paused { at.max(self.resume_at) } else { at }
+        let at = if self.is_paused { at.max(self.resume_at) } else { at };
+        if queued_since == Mono::NEVER || !self.events.is_empty() {
+            return at;
+        }
+        at.min(if self.is_queue_paused { self.resume_at } else { Mono(0) })
     }
 
     /// Starts the job for large requests.
@@ -156,19 +172,19 @@ impl Served {
         }
         let numbers = numbered.iter().map(|(number, ..)| *number).collect();
         turn.node.metrics.deferred.loans += 1;
-        self.lend(turn, view, numbers, Work::Requests(numbered));
+        self.lend(turn, Context { now: turn.now, view }, numbers, Work::Requests(numbered));
     }
 
-    fn lend(&mut self, turn: &mut Turn<'_>, view: &View, numbers: Vec<RequestId>, work: Work) {
+    fn lend(&mut self, turn: &mut Turn<'_>, context: Context<'_>, numbers: Vec<RequestId>, work: Work) {
         let loan = Loan { stage: Stage::Running(numbers), committed: None, rolled_back: None };
         let Place::Shard(mut coordinator) = std::mem::replace(&mut self.place, Place::Job(loan)) else {
             unreachable!("a coordinator that is lent gets no work");
         };
         let key = self.key;
         let generation = self.generation;
-        let now = turn.now;
+        let now = context.now;
         let step_count = turn.node.identity.slices.step_count;
-        let view = view.lend();
+        let view = context.view.lend();
         let journal = self.journal.for_job();
         turn.effects.job(JobQueue::Large, move |_| {
             let mut out = Outputs::default();
