@@ -242,7 +242,8 @@ impl Shard {
             JobResult::Planned(_, planned) => self.requests.on_planned(&mut self.node, *planned),
             JobResult::Encoded(request, result) => self.wake(now, request, Wake::Encoded(result), effects),
             JobResult::NewSession(request, built) => {
-                self.wake(now, request, Wake::NewSession(built), effects)
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.on_session_built(&mut turn, request, built);
             }
             JobResult::ForwardChecked(request, is_valid) => {
                 self.wake(now, request, Wake::ForwardChecked(is_valid), effects);

@@ -31,7 +31,7 @@ use crate::messages::audit::Decisions;
 use crate::messages::client::Client;
 use crate::messages::coordinator::CheckedRequest;
 use crate::messages::effect::Effects;
-use crate::messages::fetch_session::SessionTransfer;
+use crate::messages::fetch_session::{NewSession, SessionTransfer};
 use crate::messages::ids::{ConnId, CoreId, Issuer, RequestRef, Requester, RequesterKind, Token};
 use crate::messages::io::IoResult;
 use crate::messages::mesh::Mesh;
@@ -254,6 +254,14 @@ impl Requests {
             )
         };
         if let Some(request) = self.connections.current(conn).filter(is_fetch) {
+            self.wake(turn, request, Wake::Expedite);
+        }
+    }
+
+    /// Starts the fetch whose session a job has built. It does not wait if its client has left meanwhile.
+    pub fn on_session_built(&mut self, turn: &mut Turn<'_>, request: RequestRef, built: Box<NewSession>) {
+        self.wake(turn, request, Wake::NewSession(built));
+        if self.connections.is_input_closed(request.conn) {
             self.wake(turn, request, Wake::Expedite);
         }
     }

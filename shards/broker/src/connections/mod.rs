@@ -273,6 +273,11 @@ impl Connections {
         }
     }
 
+    #[must_use]
+    pub fn is_input_closed(&self, conn: ConnId) -> bool {
+        self.connections.get(&conn).is_some_and(|connection| connection.state == State::Finished)
+    }
+
     /// Handles a closed connection. Returns its abandoned request, if any. Produces that have arrived
     /// continue.
     pub fn on_closed(&mut self, conn: ConnId) -> Option<RequestRef> {

@@ -151,3 +151,15 @@ fn wide_fetch_keeps_the_cold_reads_that_complete_while_it_records_its_results() 
     rig.pass(100);
     assert_eq!(with_records(&mut rig, sent), Some(Vec::from_iter((0..PARTITIONS_COUNT).rev())));
 }
+
+#[test]
+fn wide_fetch_does_not_wait_if_its_client_has_left_while_its_session_was_built() {
+    let (mut rig, request) = wide_fetch(1);
+    let conn = rig.connect(0, PLAIN);
+    rig.hold().jobs = true;
+    let sent = rig.send_over(conn, 12, &FetchRequest { session_epoch: 0, ..request });
+    rig.deliver(0, broker::Event::InputClosed { conn: rig.id_of(conn) });
+    rig.run_jobs();
+    rig.pass(100);
+    assert_eq!(with_records(&mut rig, sent), Some(Vec::new()));
+}
