@@ -245,8 +245,9 @@ impl Shard {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.on_session_built(&mut turn, request, built);
             }
-            JobResult::ForwardChecked(request, is_valid) => {
-                self.wake(now, request, Wake::ForwardChecked(is_valid), effects);
+            JobResult::ForwardChecked(request, passed) => {
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.on_forward_checked(&mut turn, request, passed);
             }
             JobResult::CommitChecked(request, result) => {
                 let (requests, mut turn) = self.requests(now, effects);

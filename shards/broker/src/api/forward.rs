@@ -21,6 +21,7 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::peer::{Peer, PeerError, PeerRequest};
 use crate::messages::request_head::RequestHead;
 use crate::node::ListenerKind;
+use crate::turn::Turn;
 
 /// How long a request is retried.
 const TIMEOUT_MS: i64 = 60_000;
@@ -70,8 +71,11 @@ pub fn start_with_job(
     check: impl FnOnce(&[u8]) -> bool + Send + 'static,
 ) -> Outcome {
     let request = cx.request;
-    let forward = Forward::new(cx, body.clone(), None);
-    cx.effects.job(JobQueue::Large, move |_| JobResult::ForwardChecked(request, check(&body)));
+    let forward = Forward::new(cx, body, None);
+    let checked = Box::new(forward.request.clone());
+    cx.effects.job(JobQueue::Large, move |_| {
+        JobResult::ForwardChecked(request, check(&checked.body).then_some(checked))
+    });
     cx.wait(Wait::Forward(forward))
 }
 
@@ -96,6 +100,12 @@ pub fn send(cx: &mut Cx<'_>, mut forward: Box<Forward>) -> Outcome {
     let request = Box::new(forward.request.clone());
     cx.effects.push(Effect::PeerRequest { token, peer: Peer::Controller, request });
     cx.wait(Wait::Forward(forward))
+}
+
+/// Sends a request whose connection has closed. Nothing waits for its response, so it is not retried.
+pub fn send_abandoned(turn: &mut Turn<'_>, request: Box<PeerRequest>) {
+    let token = turn.node.token(Issuer::Request);
+    turn.effects.push(Effect::PeerRequest { token, peer: Peer::Controller, request });
 }
 
 /// Relays the controller's response, or schedules a retry.

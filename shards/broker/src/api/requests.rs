@@ -36,7 +36,7 @@ use crate::messages::ids::{ConnId, CoreId, Issuer, RequestRef, Requester, Reques
 use crate::messages::io::IoResult;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
-use crate::messages::peer::PeerError;
+use crate::messages::peer::{PeerError, PeerRequest};
 use crate::messages::plan::Planned;
 use crate::messages::quota::QuotaKind;
 use crate::messages::read_only::ReadOnlyResult;
@@ -383,6 +383,20 @@ impl Requests {
             self.wake(turn, request, Wake::CommitChecked(Some(Box::new(checked))));
         } else {
             super::groups::checked::on_abandoned(turn.node, request, version, checked);
+        }
+    }
+
+    /// Continues a large request for the controller after its job. As in Kafka, it applies even if its
+    /// connection has closed.
+    pub fn on_forward_checked(
+        &mut self,
+        turn: &mut Turn<'_>,
+        request: RequestRef,
+        passed: Option<Box<PeerRequest>>,
+    ) {
+        match passed {
+            Some(passed) if !self.shared.waiting.has(request) => super::forward::send_abandoned(turn, passed),
+            _ => self.wake(turn, request, Wake::ForwardChecked(passed.is_some())),
         }
     }
 

@@ -24,6 +24,7 @@ use super::coordinator::{CheckedRequest, ComputedWork, DecodedGroups, LoadedChun
 use super::fetch_session::NewSession;
 use super::ids::{PartitionKey, RequestRef, Token};
 use super::io::IoResult;
+use super::peer::PeerRequest;
 use super::plan::Planned;
 use super::quorum::QuorumJobResult;
 use super::read_only::ReadOnlyResult;
@@ -87,8 +88,8 @@ pub enum JobResult {
     /// A large response was encoded.
     Encoded(RequestRef, Box<ReadOnlyResult>),
     NewSession(RequestRef, Box<NewSession>),
-    /// Whether a large request may be forwarded unchanged.
-    ForwardChecked(RequestRef, bool),
+    /// A large request was checked; `None` if it may not be forwarded unchanged.
+    ForwardChecked(RequestRef, Option<Box<PeerRequest>>),
     /// A large request of this version for a coordinator was decoded and authorized; `None` if it is
     /// malformed.
     CommitChecked(RequestRef, Option<Box<(CheckedRequest, i16, Decisions)>>),

@@ -195,3 +195,20 @@ fn coordinators_of_many_groups_are_found_in_a_job() {
     let coordinators = rig.take_response(sent).unwrap().coordinators;
     assert_eq!(Vec::from_iter(coordinators.iter().map(|it| (it.error_code, it.node_id))), [(0, 1); 2_000]);
 }
+
+#[test]
+fn large_request_is_forwarded_although_its_connection_closes_while_it_is_checked() {
+    let mut rig = Rig::shards(&[]);
+    let topic_names = (0..2_000).map(|number| format!("t{number}").into()).collect();
+    let body = encode(4, &DeleteTopicsRequest { topic_names, ..Default::default() });
+    rig.hold().jobs = true;
+    for body in [&body[..body.len() - 9], &body] {
+        let conn = rig.connect(0, PLAIN);
+        let sent = rig.send_body(conn, ApiKey::DeleteTopics, 4, body);
+        rig.hang_up(sent);
+    }
+    rig.run_jobs();
+    let forwarded = rig.take_controller_requests();
+    assert_eq!(forwarded.len(), 1);
+    assert_eq!(forwarded[0].1.body, body);
+}
