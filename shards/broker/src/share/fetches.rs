@@ -115,6 +115,7 @@ impl Shares {
         self.end_watches(turn, token);
         let Some(partition) = self.partitions.get_mut(&token) else { return };
         let key = partition.origin.key;
+        self.visits.values_mut().for_each(|visit| visit.fail(token, key, error));
         for id in std::mem::take(&mut partition.fetches) {
             let Some(fetch) = self.fetches.get_mut(&id) else { continue };
             fetch.errors.push((key, Err(error)));
@@ -131,6 +132,7 @@ impl Shares {
         let ids = std::mem::take(&mut partition.fetches);
         let group = Arc::clone(&partition.group);
         let Origin { key, epoch, .. } = partition.origin;
+        self.visits.values_mut().for_each(|visit| visit.on_reloaded(token));
         self.unload(turn, token, ErrorCode::NotLeaderOrFollower);
         if ids.is_empty() {
             return;

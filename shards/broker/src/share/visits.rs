@@ -13,7 +13,7 @@ use protocol::ErrorCode;
 use super::fetches::Results;
 use super::partition::Attempt;
 use super::{Shares, respond};
-use crate::messages::ids::{Requester, Token};
+use crate::messages::ids::{PartitionKey, Requester, Token};
 use crate::messages::share::{FetchId, FetchRequest, ShareResponse};
 use crate::messages::share_session::Holder;
 use crate::messages::timer::Timer;
@@ -36,6 +36,28 @@ pub struct Visit {
     failed: Vec<Token>,
     reads_count: usize,
     pub awaits_log: bool,
+    /// It has lost a share-partition that has no error, and that could not wake the fetch.
+    is_outdated: bool,
+}
+
+impl Visit {
+    /// A share-partition has failed between two steps. Records that the visit has of it stay its result.
+    pub(super) fn fail(&mut self, token: Token, key: PartitionKey, error: ErrorCode) {
+        if self.remove(token) && self.results.iter().all(|(other, _)| *other != key) {
+            self.results.push((key, Err(error)));
+        }
+    }
+
+    /// A share-partition is about to be loaded again, which is no error.
+    pub(super) fn on_reloaded(&mut self, token: Token) {
+        self.is_outdated |= self.remove(token);
+    }
+
+    /// Returns whether the share-partition was among the healthy ones.
+    fn remove(&mut self, token: Token) -> bool {
+        let index = self.healthy.iter().position(|other| *other == token);
+        index.map(|index| self.healthy.remove(index)).is_some()
+    }
 }
 
 enum Progress {
@@ -57,6 +79,7 @@ impl Shares {
             failed: Vec::new(),
             reads_count: 0,
             awaits_log: false,
+            is_outdated: false,
         };
         if count > turn.node.identity.slices.inline_entries_count {
             return self.continue_visit(turn, visit);
@@ -94,7 +117,8 @@ impl Shares {
                 visit.healthy.retain(|token| self.partitions.contains_key(token));
                 let visited = visit.healthy.clone();
                 // A share-partition that was unloaded meanwhile could not wake the fetch.
-                self.wait_or_respond(turn, visit, visited.len() == visited_count);
+                let may_wait = visited.len() == visited_count && !visit.is_outdated;
+                self.wait_or_respond(turn, visit, may_wait);
                 visited.into_iter().for_each(|token| self.serve_later(turn, token));
             }
         }

@@ -81,3 +81,23 @@ fn closed_session_of_a_wide_share_fetch_keeps_no_records() {
     let mut b = member(&mut rig, "2").of(&[WIDE_COUNT - 1]);
     assert_eq!(b.fetch(&mut rig), "p11:0-0");
 }
+
+#[test]
+fn wide_share_fetch_keeps_the_error_of_a_partition_that_fails_behind_its_visit() {
+    for failed in 1..WIDE_COUNT - 1 {
+        let mut rig = wide(1);
+        rig.apply(&[sim::rig::records::broker(2, false)]);
+        let mut a = member(&mut rig, "0");
+        warm(&mut rig, &mut a);
+        // The request and the change arrive in one pass.
+        rig.freeze(0, 1);
+        let sent = a.send(&mut rig, &[]);
+        rig.apply(&[sim::rig::records::partition_in(9, TOPIC, failed, &[1, 2], &[2], 2)]);
+        rig.pass(100);
+        assert_eq!(poll(&mut rig, sent), None, "{failed}");
+        produce(&mut rig, WIDE_COUNT - 1, 1);
+        rig.pass(10);
+        let response = poll(&mut rig, sent).unwrap();
+        assert!(response.contains("p11:0-0") && response.contains(&format!("p{failed}:!6")), "{response}");
+    }
+}
