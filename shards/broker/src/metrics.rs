@@ -721,6 +721,9 @@ impl Topics {
         /// The capacity that a list keeps for the next request.
         const SLOTS_KEPT_MAX: usize = 128;
         let list = &mut self.lists[index as usize];
+        // A request may name a topic more than once.
+        list.sort_unstable_by_key(|slot| slot.0);
+        list.dedup();
         for slot in list.drain(..) {
             self.counts[slot.0 as usize].on_timed(is_late);
         }

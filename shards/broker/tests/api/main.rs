@@ -61,6 +61,7 @@ mod tail;
 mod telemetry;
 mod tiering;
 mod topic_configs;
+mod topic_metrics;
 mod transactions;
 mod undelete;
 mod wakeups;
