@@ -12,6 +12,7 @@ use crate::budget::Budget;
 use crate::machine::Machine;
 use crate::messages::effect::Effects;
 use crate::messages::event::Event;
+use crate::messages::ids::PartitionKey;
 use crate::node::Node;
 use crate::partitions::Partitions;
 use crate::partitions::cx::Cx;
@@ -33,6 +34,15 @@ impl Turn<'_> {
     #[inline]
     pub fn partitions_cx(&mut self) -> (&mut Partitions, Cx<'_>) {
         (self.partitions, Cx { now: self.now, node: self.node, effects: self.effects })
+    }
+
+    /// Applies the current metadata to a replica, if it is stale.
+    #[inline]
+    pub fn maybe_refresh(&mut self, key: PartitionKey) {
+        if !self.partitions.table.stale.is_empty() {
+            let (partitions, cx) = &mut self.partitions_cx();
+            partitions.refresh(cx, key);
+        }
     }
 }
 

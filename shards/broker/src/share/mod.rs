@@ -327,10 +327,7 @@ impl Shares {
         group: &str,
         key: PartitionKey,
     ) -> Result<Option<Token>, ErrorCode> {
-        if !turn.partitions.table.stale.is_empty() {
-            let (partitions, cx) = &mut turn.partitions_cx();
-            partitions.refresh(cx, key);
-        }
+        turn.maybe_refresh(key);
         let (_, epoch) = turn.partitions.table.leader(turn.node, key)?;
         let Some(&token) = self.groups.get(group).and_then(|tokens| tokens.get(&key)) else {
             return Ok(None);

@@ -290,6 +290,7 @@ impl Tiered {
     }
 
     fn start(&mut self, turn: &mut Turn<'_>, key: PartitionKey, kind: Kind) {
+        turn.maybe_refresh(key);
         if kind == Kind::Expiry && self.is_over(turn, key) {
             if let Some(due) =
                 self.members.remove(&key).and_then(|member| member.runs[Kind::Copy as usize].due)
@@ -346,6 +347,7 @@ impl Tiered {
 
     /// Starts a task, or gives it an outcome, and performs its next step.
     fn resume(&mut self, turn: &mut Turn<'_>, key: PartitionKey, kind: Kind, outcome: Option<Outcome>) {
+        turn.maybe_refresh(key);
         let member = self.members.get_mut(&key).expect("a member stays while its tasks run");
         let deleted_from =
             if let PartitionState::Deleted { from } = member.state { Some(from) } else { None };
