@@ -13,7 +13,11 @@ use crate::report::{CleanerReport, OngoingStall, RemoteReadsReport};
 impl Partitions {
     /// The sizes of the given partitions, or of all, with their future replicas.
     pub fn sizes(&mut self, cx: &mut Cx<'_>, wanted: Option<&[PartitionKey]>) -> Vec<LogSize> {
-        self.refresh_all(cx);
+        match wanted {
+            Some(_) if self.table.stale.is_empty() => {}
+            Some(keys) => keys.iter().for_each(|key| self.refresh(cx, *key)),
+            None => self.refresh_all(cx),
+        }
         sizes::sizes(&self.table, cx.node, wanted, self.tasks.moves.future_sizes())
     }
 
