@@ -160,8 +160,10 @@ impl ProducerTable {
 impl Chunk {
     /// Splits a full chunk, and returns its later part. Ids mostly ascend, and then it stays full.
     fn split_for(&mut self, id: ProducerId) -> Self {
-        if self.entries[CHUNK_COUNT_MAX - 1].0 < id {
-            return Self { from: id, entries: Arc::default() };
+        let last = self.entries[CHUNK_COUNT_MAX - 1].0;
+        if last < id {
+            // The new chunk also takes the ids in between, or each of them could start another.
+            return Self { from: ProducerId(last.0 + 1), entries: Arc::default() };
         }
         let (earlier, later) = self.entries.split_at(CHUNK_COUNT_MAX / 2);
         let later = Self { from: later[0].0, entries: Arc::new(later.to_vec()) };
@@ -228,6 +230,13 @@ mod tests {
             assert_eq!(table.count(), model.len());
             assert!(table.chunks.iter().all(|chunk| (1..=CHUNK_COUNT_MAX).contains(&chunk.entries.len())));
         }
+    }
+
+    #[test]
+    fn descending_ids_above_a_full_chunk_share_chunks() {
+        let mut table = ascending(CHUNK_COUNT_MAX as i64);
+        (1_000..2_000).rev().for_each(|id| assert_eq!(table.insert(ProducerId(id), entry(id)), None));
+        assert!(table.chunks.iter().all(|chunk| chunk.entries.len() >= CHUNK_COUNT_MAX / 2));
     }
 
     #[test]
