@@ -10,7 +10,7 @@ use crate::api::lists::{Int64, TopicPartitions};
 use crate::api::transactions::{HangingTransaction, OpenTransaction, Transactions};
 use crate::call::{Call, Failure, Kind};
 use kafka_client::admin::offsets::PartitionName;
-use kafka_client::admin::transactions::{TIMEOUT_MS_MAX, hanging, is_overdue};
+use kafka_client::admin::transactions::{hanging, is_overdue};
 use kafka_client::calendar;
 use kafka_client::cluster::{self, Cluster, Partition, Route};
 use kafka_client::health::partitions::is_offline;
@@ -24,6 +24,8 @@ use std::time::Duration;
 
 /// The search reads the producers of every partition, so its result is kept longer than others.
 const HANGING_AGE_MAX: Duration = Duration::from_secs(10);
+/// The alert fires this long after `transaction.max.timeout.ms`, so the search covers it whatever that is.
+const IDLE_MS_MAX: i64 = 5 * 60_000;
 const HANGING_COUNT_MAX: usize = 1_000;
 const HANGING_MISSING: &str = "Hanging transactions may be missing";
 const OPEN_MISSING: &str = "Some transactions may be missing";
@@ -174,7 +176,7 @@ fn overdue<'a>(
                     for partition in topic.partitions {
                         rows.extend(checked(partition.error_code, None).err().map(Err));
                         let producers = partition.active_producers.into_iter();
-                        let overdue = producers.filter(|producer| is_overdue(producer, now, TIMEOUT_MS_MAX));
+                        let overdue = producers.filter(|producer| is_overdue(producer, now, IDLE_MS_MAX));
                         rows.extend(overdue.map(|producer| {
                             Ok(((topic.name.to_string(), partition.partition_index), producer))
                         }));

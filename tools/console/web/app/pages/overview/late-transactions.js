@@ -3,7 +3,7 @@
 
 /** @import { Problem } from "../../../types/problems.js" */
 /** @import { Transactions } from "../../../types/transactions.js" */
-import { get } from "../../lib/api.js";
+import { get, session } from "../../lib/api.js";
 import { count } from "../../lib/format.js";
 import { usePoll } from "../../lib/poll.js";
 
@@ -34,8 +34,9 @@ function checked(alerts, { hanging, open, sampledMs, warnings }) {
   const late = open.rows.filter(({ startMs, timeoutMs }) => startMs !== null && sampledMs - startMs > timeoutMs + MARGIN_MS);
   const ofLate = late.flatMap(({ topics }) => topics.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition }))));
   const names = [...new Set([...hanging, ...ofLate].map(({ topic, partition }) => `${topic}-${partition}`))];
-  // Only an open transaction that is within its timeout explains an alert.
-  if (names.length === 0) return warnings.length === 0 && open.total > 0 ? [] : alerts;
+  // Only an open transaction that is within its timeout explains an alert. Topics that ACLs hide are not searched, without a warning.
+  const isComplete = warnings.length === 0 && !session?.hasAcls;
+  if (names.length === 0) return isComplete && open.total > 0 ? [] : alerts;
   const rest = names.length > NAMES_MAX ? ` and ${count(names.length - NAMES_MAX)} more` : "";
   const cause = `read_committed consumers cannot advance in ${names.slice(0, NAMES_MAX).join(", ")}${rest}.`;
   return [{ ...alerts[0], title: hanging.length > 0 ? "A transaction is hanging" : "A transaction is open for too long", cause }];
