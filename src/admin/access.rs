@@ -97,10 +97,10 @@ pub fn node_suffix(cluster_id: &str, node_id: i32) -> String {
 }
 
 /// Authenticates the console of another node. The listener's users do not apply to it.
-pub fn check_peer(expected: &Secret, lacks_tls: bool, authorization: Option<&[u8]>) -> Result<(), Denial> {
+pub fn check_peer(accepted: &[Secret], lacks_tls: bool, authorization: Option<&[u8]>) -> Result<(), Denial> {
     match authorization {
         _ if lacks_tls => Err(Denial::NeedsTls),
-        Some(header) if Secret::new(header) == *expected => Ok(()),
+        Some(header) if accepted.contains(&Secret::new(header)) => Ok(()),
         _ => Err(Denial::WrongSecret),
     }
 }

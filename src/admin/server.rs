@@ -252,9 +252,9 @@ impl Server {
             if console.is_some_and(Service::has_sign_in) { Access::SignIn } else { Access::of(path) };
         let authorization = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes);
         if let Some(service) = &endpoint.console
-            && let Some(expected) = service.peer_authorization(path)
+            && let Some(accepted) = service.peer_authorizations(path)
         {
-            return match check_peer(expected, lacks_tls, authorization) {
+            return match check_peer(accepted, lacks_tls, authorization) {
                 Ok(()) => service.serve_peer(request).await.map(Full::new),
                 Err(denial) => endpoint.deny(&denial, peer.address, ""),
             };

@@ -2,6 +2,7 @@
 //!
 //! Invariant: an error quotes neither the secret nor a URL, which may hold a password.
 
+use aws_lc_rs::hmac;
 use hyper::Uri;
 use metadata::config::Props;
 use metadata::config::error::ConfigError;
@@ -15,6 +16,7 @@ pub const PEERS: &str = "corelog.console.peers";
 pub const SECRET: &str = "corelog.console.peers.secret";
 pub const LAG_INTERVAL: &str = "corelog.console.lag.interval.ms";
 const LAG_INTERVAL_MS_DEFAULT: u32 = 15_000;
+const BEARER: &str = "Bearer ";
 const SECRET_SIZE_MIN: usize = 16;
 
 #[derive(Clone, Debug)]
@@ -49,13 +51,28 @@ impl Config {
                 let why = format!("Must be at least {SECRET_SIZE_MIN} ASCII characters, without spaces");
                 return Err(invalid(SECRET, &why));
             }
-            Some(text) => Some(Secret::new(format!("Bearer {text}"))),
+            Some(text) => Some(Secret::new(format!("{BEARER}{text}"))),
         };
         let interval_ms = own::parse(props, LAG_INTERVAL, "Must be 0, or from 1000 to 3600000", |text| {
             text.parse::<u32>().ok().filter(|ms| matches!(ms, 0 | 1000..=3_600_000))
         })?;
         let lag_interval = Duration::from_millis(interval_ms.unwrap_or(LAG_INTERVAL_MS_DEFAULT).into());
         Ok(Self { peers, authorization, lag_interval })
+    }
+
+    /// The `Authorization` header for a peer that was found at `url`. It does not reveal the secret, and only
+    /// the node that lists itself with this id and URL accepts it.
+    pub fn authorization_for(&self, cluster_id: &str, node_id: i32, url: &Uri) -> Option<Secret> {
+        let secret = self.authorization.as_ref()?.expose().strip_prefix(BEARER.as_bytes())?;
+        let key = hmac::Key::new(hmac::HMAC_SHA256, secret);
+        let tag = hmac::sign(&key, format!("{cluster_id} {node_id} {url}").as_bytes());
+        Some(Secret::new(format!("{BEARER}{}", fleet::hex(tag.as_ref()))))
+    }
+
+    /// The `Authorization` headers with which this node serves a peer; none without the secret.
+    pub fn accepted_authorizations(&self, cluster_id: &str, own_id: i32) -> Vec<Secret> {
+        let own = self.peers.get(&own_id).and_then(|url| self.authorization_for(cluster_id, own_id, url));
+        self.authorization.iter().cloned().chain(own).collect()
     }
 
     /// Whether the secret is sent to another host without TLS.
@@ -119,5 +136,24 @@ mod tests {
         for result in results.chain(secrets.map(|it| read("1@http://a:1", it))) {
             assert!(!result.unwrap_err().message.contains("hunter2"));
         }
+    }
+
+    #[test]
+    fn a_found_peers_token_opens_only_the_node_with_its_id_and_url() {
+        let sender = read("1@https://a:1", VALID).unwrap();
+        let token = |cluster, id, url| sender.authorization_for(cluster, id, &Uri::from_static(url)).unwrap();
+        let own = token("c", 4, "https://d:1");
+        assert_eq!(own.expose(), b"Bearer b6961be45d04a4d80947e3e9e88e011085c5b4f673d15febafbf153139900329");
+
+        let list = "1@https://a:1, 4@https://d:1/";
+        let accepted = read(list, VALID).unwrap().accepted_authorizations("c", 4);
+        assert_eq!(accepted, [sender.authorization.clone().unwrap(), own.clone()]);
+        for other in
+            [token("x", 4, "https://d:1"), token("c", 5, "https://d:1"), token("c", 4, "https://e:1")]
+        {
+            assert!(!accepted.contains(&other));
+        }
+        assert!(!read(list, VALID).unwrap().accepted_authorizations("c", 1).contains(&own));
+        assert!(read("", "").unwrap().accepted_authorizations("c", 4).is_empty());
     }
 }

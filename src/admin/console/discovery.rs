@@ -1,10 +1,10 @@
 //! Finds the URL of a broker that this node's `corelog.console.peers` does not list, such as one that was
 //! added later. It is the broker's entry in its own list, which DescribeConfigs returns.
 //!
-//! The URL is sent the secret, so these invariants guard it:
+//! The URL is sent a token that opens that broker's figures, so these invariants guard it:
 //! - only a registered broker is asked, on the inter-broker listener and with this broker's credentials;
 //! - only the broker's static config counts, so a client that may alter configs cannot choose the URL;
-//! - the secret leaves the host without TLS only if this node's own list already lets it.
+//! - a token leaves the host without TLS only if this node's own list already lets the secret do so.
 
 use super::config::{self, Config, PEERS};
 use crate::log;
@@ -74,7 +74,7 @@ impl Discovery {
 fn describe(cluster: &InterBroker, address: &str, id: BrokerId) -> Result<Vec<Entry>, String> {
     let results =
         Connection::connect_with(address, CLIENT_ID, TIMEOUT, &cluster.security).and_then(|mut it| {
-            configs::describe(&mut it, Resource::Broker, &[&id.0.to_string()], Some(&[PEERS]), false)
+            configs::describe(&mut it, Resource::Broker, &[&id.0.to_string()], Some(&[PEERS]), true)
         });
     let (_, entries) = results.map_err(|error| error.to_string())?.into_iter().next().ok_or("no result")?;
     entries.map_err(|error| error.to_string())?.map_err(|exception| exception.message().to_owned())
@@ -87,9 +87,12 @@ fn accept(
     address: &str,
     allows_plain_http: bool,
 ) -> Result<Option<Uri>, &'static str> {
-    let entry =
-        entries.iter().find(|it| it.name == PEERS && it.source == ConfigSource::StaticBrokerConfig.code());
-    let Some(url) = entry.and_then(|it| config::url_in(it.value.as_deref()?, id.0)) else { return Ok(None) };
+    // The entry's own value is a dynamic one, if that is set.
+    let mut synonyms = entries.iter().flat_map(|entry| &entry.synonyms);
+    let in_file = synonyms
+        .find(|(name, _, source)| name == PEERS && *source == ConfigSource::StaticBrokerConfig.code());
+    let url = in_file.and_then(|(_, list, _)| config::url_in(list.as_deref()?, id.0));
+    let Some(url) = url else { return Ok(None) };
     let is_on_this_host = address.rsplit_once(':').is_some_and(|(host, _)| config::is_loopback(host));
     if url.host().is_some_and(config::is_loopback) && !is_on_this_host {
         return Err("its URL is a loopback address");
@@ -108,16 +111,20 @@ fn warn(id: BrokerId, why: &str) {
 mod tests {
     use super::*;
 
-    fn url(list: &str, source: ConfigSource, address: &str, allows_plain_http: bool) -> String {
-        let value = Some(list.to_owned());
-        let entry = Entry {
+    /// The first layer applies.
+    fn entry(layers: &[(&str, ConfigSource)]) -> Entry {
+        let synonyms = layers.iter().map(|&(list, source)| (PEERS.into(), Some(list.into()), source.code()));
+        Entry {
             name: PEERS.into(),
-            value,
-            source: source.code(),
+            value: Some(layers[0].0.into()),
+            source: layers[0].1.code(),
             is_sensitive: false,
-            synonyms: Vec::new(),
-        };
-        accept(&[entry], BrokerId(4), address, allows_plain_http)
+            synonyms: synonyms.collect(),
+        }
+    }
+
+    fn url(list: &str, source: ConfigSource, address: &str, allows_plain_http: bool) -> String {
+        accept(&[entry(&[(list, source)])], BrokerId(4), address, allows_plain_http)
             .map_or_else(str::to_owned, |url| url.map_or_default(|it| it.to_string()))
     }
 
@@ -132,11 +139,20 @@ mod tests {
     }
 
     #[test]
-    fn a_found_url_does_not_weaken_the_transport_of_the_secret() {
+    fn a_found_url_does_not_weaken_the_transport_of_its_token() {
         let url = |list, address, allows| url(list, ConfigSource::StaticBrokerConfig, address, allows);
         assert_eq!(url("4@http://d:1", "d:9092", false), "its URL must start with https://");
         assert_eq!(url("4@http://d:1", "d:9092", true), "http://d:1/");
         assert_eq!(url("4@http://localhost:1", "d:9092", true), "its URL is a loopback address");
         assert_eq!(url("4@http://localhost:1", "127.0.0.1:9092", false), "http://localhost:1/");
+    }
+
+    #[test]
+    fn a_dynamic_config_does_not_hide_the_static_one() {
+        let entry = entry(&[
+            ("4@https://other:1", ConfigSource::DynamicDefaultBrokerConfig),
+            ("4@https://d:1", ConfigSource::StaticBrokerConfig),
+        ]);
+        assert_eq!(accept(&[entry], BrokerId(4), "d:9092", false), Ok(Some(Uri::from_static("https://d:1"))));
     }
 }

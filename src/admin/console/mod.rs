@@ -60,8 +60,8 @@ const EXPIRY_INTERVAL: Duration = Duration::from_mins(1);
 pub struct Service {
     console: Arc<Console>,
     figures: Arc<Figures>,
-    /// The header that a peer must send; `None` if peers are not served.
-    peer_authorization: Option<Secret>,
+    /// A peer must send one of these headers. Empty if peers are not served.
+    peer_authorizations: Vec<Secret>,
     /// The query string of a peer's request for this node.
     peer_target: String,
     peer_threads: Arc<Semaphore>,
@@ -100,7 +100,7 @@ impl Service {
         Ok(Self {
             console: Arc::new(Console::new(config, &facts.cluster, Box::new(nodes))?),
             figures,
-            peer_authorization: view.authorization.clone(),
+            peer_authorizations: view.accepted_authorizations(&facts.cluster, facts.node_id),
             peer_target: peers::target(&facts.cluster, facts.node_id),
             peer_threads: Arc::new(Semaphore::new(NODE_THREADS_COUNT_MAX)),
             requests: Arc::new(Semaphore::new(REQUESTS_COUNT_MAX)),
@@ -138,9 +138,9 @@ impl Service {
         response.map(|body| Bytes::from_owner(Counted { body, _permit: permit }))
     }
 
-    /// The `Authorization` header that `path` requires, if it is the path for peers and they are served.
-    pub fn peer_authorization(&self, path: &str) -> Option<&Secret> {
-        self.peer_authorization.as_ref().filter(|_| path == peers::PATH)
+    /// The `Authorization` headers that `path` accepts, if it is the path for peers and they are served.
+    pub fn peer_authorizations(&self, path: &str) -> Option<&[Secret]> {
+        (path == peers::PATH && !self.peer_authorizations.is_empty()).then_some(&self.peer_authorizations)
     }
 
     /// Serves the query of a peer that the caller has authenticated.

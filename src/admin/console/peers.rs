@@ -4,7 +4,7 @@
 //! Invariants:
 //! - a caller never waits for a peer's figures: it gets the last response, and a thread requests the next;
 //! - the cache key is the whole query with its grants, so only viewers with equal grants share a response;
-//! - only addresses from a node's config file are contacted.
+//! - only addresses from a node's config file are contacted, and only those in this node's get the secret.
 
 use super::config::{Config, SECRET};
 use super::discovery::Discovery;
@@ -12,6 +12,7 @@ use super::latest::Latest;
 use crate::view::inter_broker::InterBroker;
 use console::api::session::ErrorResponse;
 use hyper::Uri;
+use security::secret::Secret;
 use serde_json::Value;
 use shards::Observer;
 use std::collections::BTreeMap;
@@ -40,6 +41,7 @@ pub type Trust = Box<dyn Fn() -> String + Send + Sync>;
 
 pub struct Peers {
     cluster_id: Arc<str>,
+    config: Arc<Config>,
     listed: BTreeMap<i32, Arc<Peer>>,
     found: Arc<Mutex<BTreeMap<i32, Arc<Peer>>>>,
     /// `None` without the secret.
@@ -50,6 +52,7 @@ pub struct Peers {
 
 struct Peer {
     url: String,
+    authorization: Secret,
     cache: Mutex<Cache>,
 }
 
@@ -64,7 +67,6 @@ struct Entry {
 }
 
 struct Transport {
-    authorization: String,
     trust: Trust,
     /// The client, with the certificates that it was built for.
     client: Mutex<Option<(String, Arc<Client>)>>,
@@ -73,12 +75,11 @@ struct Transport {
 impl Peers {
     pub fn new(config: &Config, cluster_id: &str, own_id: i32, trust: Trust) -> Self {
         let listed = config.peers.iter().filter(|(id, _)| **id != own_id);
-        let listed = listed.map(|(&id, url)| (id, Arc::new(Peer::new(cluster_id, id, url))));
-        let authorization =
-            config.authorization.iter().map(|it| String::from_utf8_lossy(it.expose())).collect();
-        let transport = Arc::new(Transport { authorization, trust, client: Mutex::default() });
+        let listed = listed.map(|(&id, url)| (id, Arc::new(Peer::listed(config, cluster_id, id, url))));
+        let transport = Arc::new(Transport { trust, client: Mutex::default() });
         Self {
             cluster_id: cluster_id.into(),
+            config: Arc::new(config.clone()),
             listed: listed.collect(),
             found: Arc::default(),
             discovery: config
@@ -95,6 +96,7 @@ impl Peers {
         if let Some(discovery) = self.discovery.clone() {
             let observer = observer.clone();
             let cluster_id = Arc::clone(&self.cluster_id);
+            let config = Arc::clone(&self.config);
             let found = Arc::clone(&self.found);
             self.discovered.get(DISCOVERY_WAIT_MAX, move || {
                 let Some(cluster) = InterBroker::read(&observer) else { return };
@@ -102,7 +104,7 @@ impl Peers {
                 let mut found = lock(&found);
                 let mut before = std::mem::take(&mut *found);
                 for (id, url) in urls {
-                    let peer = Peer::new(&cluster_id, id, &url);
+                    let peer = Peer::found(&config, &cluster_id, id, &url);
                     let same = before.remove(&id).filter(|it| it.url == peer.url);
                     found.insert(id, same.unwrap_or_else(|| Arc::new(peer)));
                 }
@@ -120,7 +122,7 @@ impl Peers {
             let transport = Arc::clone(&self.transport);
             let body = Arc::clone(query);
             let request = move || {
-                let outcome = transport.request(&peer.url, &body);
+                let outcome = transport.request(&peer, &body);
                 lock(&peer.cache).complete(&body, outcome);
             };
             if let Err(error) = std::thread::Builder::new().name("console-peer".into()).spawn(request) {
@@ -138,9 +140,18 @@ impl Peers {
 }
 
 impl Peer {
-    fn new(cluster_id: &str, id: i32, url: &Uri) -> Self {
+    fn listed(config: &Config, cluster_id: &str, id: i32, url: &Uri) -> Self {
+        Self::new(cluster_id, id, url, config.authorization.clone().unwrap_or_default())
+    }
+
+    /// A broker that names its own URL may not have the secret, and must not learn it.
+    fn found(config: &Config, cluster_id: &str, id: i32, url: &Uri) -> Self {
+        Self::new(cluster_id, id, url, config.authorization_for(cluster_id, id, url).unwrap_or_default())
+    }
+
+    fn new(cluster_id: &str, id: i32, url: &Uri, authorization: Secret) -> Self {
         let url = format!("{}{PATH}?{}", url.to_string().trim_end_matches('/'), target(cluster_id, id));
-        Self { url, cache: Mutex::default() }
+        Self { url, authorization, cache: Mutex::default() }
     }
 }
 
@@ -178,9 +189,10 @@ impl Cache {
 }
 
 impl Transport {
-    fn request(&self, url: &str, query: &str) -> Outcome {
-        let headers = [("authorization", &*self.authorization), ("content-type", "application/json")];
-        let response = self.client()?.post(url, &headers, query.as_bytes())?;
+    fn request(&self, peer: &Peer, query: &str) -> Outcome {
+        let authorization = String::from_utf8_lossy(peer.authorization.expose());
+        let headers = [("authorization", &*authorization), ("content-type", "application/json")];
+        let response = self.client()?.post(&peer.url, &headers, query.as_bytes())?;
         outcome_of(response.status, &response.body)
     }
 
@@ -258,5 +270,15 @@ mod tests {
         assert_eq!(cache.0.len(), ENTRIES_COUNT_MAX);
         assert!(cache.begin(start + AGE_MAX / 2, &"99".into()) && cache.0["99"].last == Some(Ok(99.into())));
         assert!(cache.begin(start + AGE_MAX * 2, &"98".into()) && cache.0["98"].last.is_none());
+    }
+
+    #[test]
+    fn only_a_listed_peer_is_sent_the_secret() {
+        let secret = "hunter2-hunter2-hunter2";
+        let config = Config::read(&[(SECRET.into(), secret.into())].into()).unwrap();
+        let url = Uri::from_static("https://d:1");
+        let has_secret = |peer: Peer| String::from_utf8_lossy(peer.authorization.expose()).contains(secret);
+        assert!(has_secret(Peer::listed(&config, "c", 4, &url)));
+        assert!(!has_secret(Peer::found(&config, "c", 4, &url)));
     }
 }
