@@ -120,6 +120,17 @@ impl Options {
         self.filters().next().is_some()
     }
 
+    /// The console of an earlier release forwards only some filters, and its peer confirms those.
+    fn are_filters_applied(&self, node: &latency::SlowRequests) -> bool {
+        let mut rows = node.requests.iter().map(|row| &row.request).chain(&node.waiting);
+        let matches = |row: &latency::WaitingRequest| {
+            self.api.is_none_or(|api| row.api == api)
+                && (self.topic.is_none() || row.topic == self.topic)
+                && (self.client_id.is_none() || row.client_id == self.client_id)
+        };
+        node.is_filtered.is_some() && rows.all(matches)
+    }
+
     fn limit_or(&self, default: usize) -> usize {
         self.limit.unwrap_or(if self.is_json { LIMIT_MAX } else { default })
     }
@@ -215,7 +226,7 @@ pub fn run(options: &Options) -> u8 {
 /// The text to print, and the nodes that it covers.
 fn slow_requests(mut figures: Figures<latency::SlowRequests>, options: &Options) -> (String, Coverage) {
     if options.has_filters() {
-        let unfiltered = figures.seen.extract_if(.., |_, node| node.is_filtered.is_none());
+        let unfiltered = figures.seen.extract_if(.., |_, node| !options.are_filters_applied(node));
         figures.unseen.extend(unfiltered.map(|(id, _)| (id, session::EARLIER_RELEASE.to_owned())));
     }
     let report = SlowRequests::new(figures, options);
@@ -296,6 +307,19 @@ mod tests {
         let (text, coverage) = slow_requests(figures(nodes), &options);
         assert_eq!(text, "No kept slow requests with --api Produce --topic orders on node 1.\n");
         assert_eq!((coverage.unseen[0].node_id, &*coverage.unseen[0].reason), (2, session::EARLIER_RELEASE));
+    }
+
+    #[test]
+    fn a_node_that_got_only_some_of_the_filters_is_not_seen() {
+        let options = read(Subject::SlowRequests, "--topic orders --api produce --client app").unwrap();
+        let row = |api, client| json!({"topic": "orders", "api": api, "clientId": client});
+        let nodes = json!({
+            "1": {"isFiltered": true, "requests": [row("Produce", "app")]},
+            "2": {"isFiltered": true, "requests": [row("Produce", "app"), row("Fetch", "app")]},
+            "4": {"isFiltered": true, "waiting": [row("Produce", "other")]},
+        });
+        let (_, coverage) = slow_requests(figures(nodes), &options);
+        assert_eq!(Vec::from_iter(coverage.unseen.iter().map(|it| it.node_id)), [2, 3, 4]);
     }
 
     #[test]
