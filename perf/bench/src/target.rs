@@ -219,6 +219,20 @@ impl Target {
         nodes.iter().filter_map(of_broker).min()
     }
 
+    /// The longest time for which a broker keeps the files of a deleted topic. `default` stands for a broker
+    /// that does not describe its configs to this user.
+    pub fn delete_delay(&self, default: Duration) -> Duration {
+        let Ok(mut cluster) = self.admin() else { return default };
+        cluster.set_timeout(QUERY_TIMEOUT);
+        let nodes = cluster.nodes().unwrap_or_default();
+        let mut of_broker = |node: &Node| {
+            let configs = cluster.describe_configs(Resource::Broker, &node.id.to_string(), false).ok()?;
+            let entry = configs.into_iter().find(|entry| entry.name == "log.segment.delete.delay.ms")?;
+            entry.value?.parse().ok().map(Duration::from_millis)
+        };
+        nodes.iter().map(|node| of_broker(node).unwrap_or(default)).max().unwrap_or(default)
+    }
+
     /// Reads `cleanup.policy` from `--topic-config`, or else from the broker if the user may describe
     /// configs.
     pub fn is_compacted(&self) -> bool {
@@ -230,13 +244,14 @@ impl Target {
         policy.is_some_and(|policy| policy.contains("compact"))
     }
 
-    /// Deletes the run's groups and topics, and reports any topics that remain.
-    pub fn clean_up(&self, args: &RunArgs, workload: &Workload) {
+    /// Deletes the run's groups and topics, and reports any topics that remain. Returns whether none does.
+    pub fn clean_up(&self, args: &RunArgs, workload: &Workload) -> bool {
         if self.topics.is_empty() {
-            return;
+            return true;
         }
         if args.keeps_topics {
-            return note(&format!("Kept the topics {}-*", self.name));
+            note(&format!("Kept the topics {}-*", self.name));
+            return false;
         }
         let delete = || {
             let mut cluster = self.admin()?;
@@ -259,7 +274,9 @@ impl Target {
             delete().or_else(|error| if signals::is_stopped() { delete() } else { Err(error) })
         {
             warn(&format!("the topics {}-* were not deleted: {}", self.name, explain(&error)));
+            return false;
         }
+        true
     }
 
     fn transactional_id(&self, index: usize) -> String {

@@ -324,6 +324,18 @@ impl Workload {
         (self.mean(Kind::size_mean) as u64).max(1)
     }
 
+    /// The mean value, and what its key has beyond the default length.
+    pub fn size_with_key_mean(&self) -> u64 {
+        let key_size = |kind: &Kind| if kind.keys == Keys::None { 0 } else { kind.key_size };
+        self.size_mean() + self.mean(|kind| key_size(kind).saturating_sub(KEY_SIZE) as f64).ceil() as u64
+    }
+
+    /// The longest period of bursts among the kinds with traffic; 0 if there is none.
+    pub fn burst_period_ms_max(&self) -> u64 {
+        let busy = self.kinds.iter().enumerate().filter(|(index, _)| self.share_of(*index) > 0.0);
+        busy.filter_map(|(_, kind)| Some((kind.burst?.period_s * 1000.0).round() as u64)).max().unwrap_or(0)
+    }
+
     /// How many groups read a record.
     pub fn subscriptions_mean(&self) -> f64 {
         self.mean(|kind| kind.subscriptions_per_topic as f64)

@@ -18,6 +18,7 @@ use crate::latency::Latency;
 use crate::produce::RECORD_OVERHEAD;
 use crate::result::Run;
 use crate::run::{self, Clients};
+use crate::schedule::Schedule;
 use crate::shared::Tally;
 use crate::summary::{count, millis};
 use crate::target::Target;
@@ -37,6 +38,8 @@ const FLUSHER_SECONDS: u64 = 35;
 /// The first rate of a workload that has none.
 const START_RATE: u64 = 1000;
 const PROGRESS_SECONDS: u64 = 10;
+/// More than any disk holds, and far from an overflow.
+const RECORDS_MAX: f64 = 1e15;
 
 /// A search on one cluster.
 pub struct Search {
@@ -60,6 +63,8 @@ struct Lengths {
     long_s: u64,
     /// Each step measures at least this many records.
     records_min: u64,
+    /// The longest period of the workload's bursts; 0 without any.
+    period_ms: u64,
 }
 
 /// Watches the measured seconds of a step, to end it once it cannot keep the budget any more.
@@ -90,19 +95,14 @@ impl Search {
         args.overrides.insert(0, minutes("testDurationMinutes", LONG_SECONDS));
         let workload = Workload::load(&args.workload, &args.overrides)?;
         check(&workload, budget, options)?;
-        let lengths = Lengths {
-            short_s: options.short_s.unwrap_or(SHORT_SECONDS).min(workload.duration_s),
-            long_s: workload.duration_s,
-            // Some records are in flight at each end of the measurement.
-            records_min: (budget.samples_min() * 101).div_ceil(100),
-        };
+        let lengths = Lengths::new(&workload, budget, options);
         let target = Target::connect(&args, &workload).map_err(|error| explain(&error))?;
         let disk = Disk::new(
             options
                 .disk_bytes_max
                 .unwrap_or_else(|| disk::default_bytes_max(target.brokers, target.free_bytes())),
-            (workload.size_mean() + RECORD_OVERHEAD as u64) * target.replication_factor as u64,
-            (!args.keeps_topics).then_some(disk::DELETE_DELAY),
+            (workload.size_with_key_mean() + RECORD_OVERHEAD as u64) * target.replication_factor as u64,
+            target.delete_delay(disk::DELETE_DELAY),
         );
         let (ladder, top) = plan_rates(workload.rate, options, lengths, &disk)?;
         let described = run::describe(&args, &workload, &target);
@@ -135,14 +135,14 @@ impl Search {
         })
     }
 
-    /// For brokers whose `file.delete.delay.ms` is not the default.
+    /// Replaces the brokers' `log.segment.delete.delay.ms` as the time until a deleted topic's space is free.
     pub fn set_delete_delay(&mut self, delay: Duration) {
-        self.disk.delete_delay = Some(delay);
+        self.disk.delete_delay = delay;
     }
 
     /// Loads the cluster without judging it.
     pub fn warm(&mut self, rate: u64, seconds: u64) -> Result<(), String> {
-        let run = self.load(rate, 0, seconds, &mut |_| false)?;
+        let run = self.load(&self.workload_at(rate, 0, seconds)?, &mut |_| false)?;
         if run.exit_code() == 0 { Ok(()) } else { Err(crate::summary::verdict(&run)) }
     }
 
@@ -172,7 +172,14 @@ impl Search {
             if !may_go_on {
                 break Limit::Unfinished;
             }
-            let result = self.step(rate, is_long, &mut curve);
+            let (lead_in_s, seconds) = self.plan(rate, is_long);
+            let records = self.lengths.records_max(rate, lead_in_s + seconds);
+            if self.disk.wait_for(Instant::now(), records).is_none()
+                && search::confirmed(&curve.outcomes()).is_some()
+            {
+                break Limit::MaxDisk;
+            }
+            let result = self.step(rate, lead_in_s, seconds, &mut curve);
             curve.is_interrupted = signals::is_stopped();
             curve.error = curve.error.or(result.err().filter(|_| !curve.is_interrupted));
             curve.conclude(Limit::Unfinished, self.workload.size_mean());
@@ -189,20 +196,24 @@ impl Search {
         self.args.output.clone().unwrap_or_else(|| format!("capacity-{}", self.id))
     }
 
-    /// Runs one step. A step that is interrupted or fails its check adds only its record counts to `curve`.
-    fn step(&mut self, rate: u64, is_long: bool, curve: &mut Curve) -> Result<(), String> {
-        let budget = curve.budget;
+    /// The seconds of a step's warm-up, and its measured seconds.
+    fn plan(&self, rate: u64, is_long: bool) -> (u64, u64) {
         let seconds = self.lengths.measured_s(rate, is_long);
-        let fitting_s = (self.disk.records_max() / rate).saturating_sub(seconds);
-        let lead_in_s = self.lengths.lead_in_s(seconds).max(self.warmup_s.min(fitting_s));
+        let fitting_s = (self.disk.records_max() / rate).saturating_sub(seconds + self.lengths.period_s());
+        (self.lengths.lead_in_s(seconds).max(self.warmup_s.min(fitting_s)), seconds)
+    }
+
+    /// Runs one step. A step that is interrupted or fails its check adds only its record counts to `curve`.
+    fn step(&mut self, rate: u64, lead_in_s: u64, seconds: u64, curve: &mut Curve) -> Result<(), String> {
+        let budget = curve.budget;
         note(&format!(
             "Step {}: {} records/s for {seconds} s, after {lead_in_s} s of warm-up",
             curve.steps.len() + 1,
             count(rate)
         ));
-        let samples_per_record = budget.latency.choose(1.0, self.workload.subscriptions_mean());
-        let mut watch = Watch::new(budget, seconds, ((rate * seconds) as f64 * samples_per_record) as u64);
-        let mut run = self.load(rate, lead_in_s, seconds, &mut |tally| watch.on_second(tally))?;
+        let workload = self.workload_at(rate, lead_in_s, seconds)?;
+        let mut watch = Watch::new(budget, seconds, samples_due(&workload, budget)?);
+        let mut run = self.load(&workload, &mut |tally| watch.on_second(tally))?;
         for ((_, sum), (_, count)) in curve.records.fields().into_iter().zip(run.check.fields()) {
             *sum += *count;
         }
@@ -216,34 +227,35 @@ impl Search {
         Ok(())
     }
 
-    /// One whole run, from the creation of its topics to their deletion.
-    fn load(
-        &mut self,
-        rate: u64,
-        warmup_s: u64,
-        seconds: u64,
-        is_decided: &mut dyn FnMut(&Tally) -> bool,
-    ) -> Result<Run, String> {
-        self.wait_for_disk(rate.saturating_mul(warmup_s + seconds))?;
-        let args = &self.args;
+    fn workload_at(&self, rate: u64, warmup_s: u64, seconds: u64) -> Result<Workload, String> {
         let own = [
             ("producerRate".to_owned(), rate.to_string()),
             minutes("warmupDurationMinutes", warmup_s),
             minutes("testDurationMinutes", seconds),
         ];
-        let workload = Workload::load(&args.workload, &[&args.overrides[..], &own].concat())?;
-        let mut target = Target::connect(args, &workload).map_err(|error| explain(&error))?;
+        Workload::load(&self.args.workload, &[&self.args.overrides[..], &own].concat())
+    }
+
+    /// One whole run, from the creation of its topics to their deletion.
+    fn load(
+        &mut self,
+        workload: &Workload,
+        is_decided: &mut dyn FnMut(&Tally) -> bool,
+    ) -> Result<Run, String> {
+        self.wait_for_disk(self.lengths.records_max(workload.rate, workload.warmup_s + workload.duration_s))?;
+        let args = &self.args;
+        let mut target = Target::connect(args, workload).map_err(|error| explain(&error))?;
         let run = target
-            .create_topics(args, &workload)
+            .create_topics(args, workload)
             .map_err(|error| format!("cannot create a topic: {}", explain(&error)))
             .and_then(|()| not_interrupted())
             // ListOffsets waits until the leaders serve. Producers would log a warning for each retry.
-            .map(|()| drop(target.end_offsets(&workload)))
-            .and_then(|()| Clients::start(args, &workload, &target))
+            .map(|()| drop(target.end_offsets(workload)))
+            .and_then(|()| Clients::start(args, workload, &target))
             .map(|clients| clients.measure(args, &target, is_decided));
-        target.clean_up(args, &workload);
+        let is_deleted = target.clean_up(args, workload);
         let run = run?;
-        self.disk.on_step_end(Instant::now(), run.check.acknowledged);
+        self.disk.on_step_end(Instant::now(), run.check.acknowledged, is_deleted);
         self.warmup_s = 0;
         Ok(run)
     }
@@ -262,8 +274,34 @@ impl Search {
 }
 
 impl Lengths {
+    fn new(workload: &Workload, budget: Budget, options: &Options) -> Self {
+        let period_ms = workload.burst_period_ms_max();
+        // Some records are in flight at each end of the measurement.
+        let samples_min = (budget.samples_min() * 101).div_ceil(100);
+        let sampled_share = budget.latency.choose(1.0, workload.subscriptions_mean().min(1.0));
+        Self {
+            short_s: whole_periods(
+                options.short_s.unwrap_or(SHORT_SECONDS).min(workload.duration_s),
+                period_ms,
+            ),
+            long_s: whole_periods(workload.duration_s, period_ms),
+            records_min: (samples_min as f64 / sampled_share).ceil().min(RECORDS_MAX) as u64,
+            period_ms,
+        }
+    }
+
     fn measured_s(self, rate: u64, is_long: bool) -> u64 {
-        self.records_min.div_ceil(rate).max(if is_long { self.long_s } else { self.short_s })
+        let sampled_s = whole_periods(self.records_min.div_ceil(rate), self.period_ms);
+        sampled_s.max(if is_long { self.long_s } else { self.short_s })
+    }
+
+    fn period_s(self) -> u64 {
+        self.period_ms.div_ceil(1000)
+    }
+
+    /// The most records that are due in a run of this length. A burst is up to a period ahead of the rate.
+    fn records_max(self, rate: u64, seconds: u64) -> u64 {
+        rate.saturating_mul(seconds + self.period_s())
     }
 
     /// The start of a step is not measured: its topics are new, and a quota still counts the step before.
@@ -336,6 +374,26 @@ impl Watch {
     }
 }
 
+/// Extends `seconds` to the first second in which a period ends. Each step restarts the period, so a part
+/// of one would always lack the burst, or always have it.
+fn whole_periods(seconds: u64, period_ms: u64) -> u64 {
+    let ended = (seconds.saturating_sub(1) * 1000).checked_div(period_ms);
+    ended.map_or(seconds, |ended| ((ended + 1) * period_ms).div_ceil(1000))
+}
+
+/// The samples that a step's measured seconds give. Without any, it could be neither kept nor missed.
+fn samples_due(step: &Workload, budget: Budget) -> Result<u64, String> {
+    let seconds = step.duration_s as f64;
+    let (rate, subscriptions) = Schedule { start_us: 0, rate: step.rate }.measured_means(step, seconds);
+    match (rate * seconds * budget.latency.choose(1.0, subscriptions)).round() as u64 {
+        0 => Err(format!(
+            "no record to measure is due in {seconds} s at {} records/s; raise --min-rate or --step-duration",
+            count(step.rate)
+        )),
+        samples => Ok(samples),
+    }
+}
+
 fn check(workload: &Workload, budget: Budget, options: &Options) -> Result<(), String> {
     let mistakes = [
         (workload.duration_s == 0, "a capacity search needs a --duration above 0"),
@@ -344,7 +402,7 @@ fn check(workload: &Workload, budget: Budget, options: &Options) -> Result<(), S
             "a capacity search builds no backlog; add --set consumerBacklogSizeGB=0",
         ),
         (
-            budget.latency == Kind::EndToEnd && workload.consumers() == 0,
+            budget.latency == Kind::EndToEnd && workload.subscriptions_mean() == 0.0,
             "a budget for end-to-end latency needs a workload with consumers",
         ),
         (options.rate_min > options.rate_max.or(Some(RATE_MAX)), "--min-rate is above --max-rate"),
@@ -356,12 +414,14 @@ fn check(workload: &Workload, budget: Budget, options: &Options) -> Result<(), S
 fn plan_rates(own: u64, options: &Options, lengths: Lengths, disk: &Disk) -> Result<(Ladder, Limit), String> {
     let own = if own == 0 { START_RATE } else { own };
     let allowed = options.rate_max.unwrap_or(RATE_MAX);
-    let fitting = disk.records_max() / (lengths.long_s + lengths.lead_in_s(lengths.long_s));
+    let lead_in_s = lengths.lead_in_s(lengths.long_s);
+    let fitting = disk.records_max() / lengths.records_max(1, lead_in_s + lengths.long_s);
     // Below this rate even a long step must be extended for its samples.
     let sampled = lengths.records_min.div_ceil(lengths.long_s);
     let min = options.rate_min.unwrap_or(sampled.min(own).min(allowed));
-    // An extended step ends with the second in which it has enough samples.
-    let extended = lengths.records_min + sampled.min(fitting) * (1 + lengths.lead_in_s(lengths.long_s));
+    // An extended step ends with the second and the period in which it has enough samples.
+    let extended =
+        lengths.records_min + lengths.records_max(sampled.min(fitting), lead_in_s + 1 + lengths.period_s());
     if fitting < min || (min < sampled && disk.records_max() < extended) {
         return Err(format!(
             "a step with enough samples does not fit within {} bytes; raise --max-disk",
@@ -403,7 +463,17 @@ mod tests {
     use crate::result::tests::sample;
     use search::{Outcome, Verdict};
 
-    const LENGTHS: Lengths = Lengths { short_s: 5, long_s: 60, records_min: 10_100 };
+    const LENGTHS: Lengths = Lengths { short_s: 5, long_s: 60, records_min: 10_100, period_ms: 0 };
+
+    /// `kinds` are the items of `topicKinds`.
+    fn workload(kinds: &[&str]) -> Workload {
+        let top = "testDurationMinutes: 1\nwarmupDurationMinutes: 0\npartitionsPerTopic: 1\nmessageSize: 10";
+        Workload::parse("w", &format!("{top}\ntopicKinds: [{}]", kinds.join(", ")), &[]).unwrap()
+    }
+
+    fn end_to_end() -> Budget {
+        Budget { latency: Kind::EndToEnd, ..watch().budget }
+    }
 
     fn watch() -> Watch {
         Watch::new(Budget::parse("p99.9=10ms").unwrap(), 10, 10_000)
@@ -413,7 +483,7 @@ mod tests {
     fn every_step_has_enough_samples_and_fits_on_the_disk() {
         for (records_max, own) in [(13_000, 50), (13_000, 5000), (1_000_000, 0), (1_000_000, 1)] {
             for verdict in [Verdict::Kept, Verdict::Missed { by: Culprit::Cluster, is_near: true }] {
-                let disk = Disk::new(records_max, 1, None);
+                let disk = Disk::new(records_max, 1, Duration::ZERO);
                 let (ladder, top) = plan_rates(own, &Options::default(), LENGTHS, &disk).unwrap();
                 assert_eq!(top, Limit::MaxDisk);
                 let mut outcomes = Vec::new();
@@ -427,7 +497,8 @@ mod tests {
                 }
             }
         }
-        let error = plan_rates(50, &Options::default(), LENGTHS, &Disk::new(9000, 1, None)).unwrap_err();
+        let error =
+            plan_rates(50, &Options::default(), LENGTHS, &Disk::new(9000, 1, Duration::ZERO)).unwrap_err();
         assert!(error.contains("raise --max-disk"));
     }
 
@@ -457,5 +528,71 @@ mod tests {
         assert!(is_generator(80_000, None, 1.0, 0) && !is_generator(80_000, None, 0.1, 0));
         assert!(is_generator(900, Some(10), 1.0, 5000) && !is_generator(900, Some(10), 0.1, 5000));
         assert!(!is_generator(900, Some(800), 1.0, 0));
+    }
+
+    #[test]
+    fn a_step_measures_whole_periods_of_the_longest_burst() {
+        let workload = workload(&[
+            "{producerRate: 5, burst: {everySeconds: 2, seconds: 1}}",
+            "{producerRate: 45, burst: {everySeconds: 25, seconds: 0.5, afterSeconds: 15}}",
+            "{producerRate: 0, burst: {everySeconds: 900, seconds: 1}}",
+        ]);
+        let lengths = Lengths::new(&workload, watch().budget, &Options::default());
+        let steps = [(5000, false), (5000, true), (100, false)];
+        assert_eq!(steps.map(|(rate, is_long)| lengths.measured_s(rate, is_long)), [25, 75, 125]);
+        assert_eq!([0, 100, 7500].map(|period_ms| whole_periods(5, period_ms)), [5, 5, 8]);
+        assert_eq!([8, 9].map(|seconds| whole_periods(seconds, 7500)), [8, 15]);
+    }
+
+    #[test]
+    fn every_step_with_bursts_fits_on_the_disk() {
+        let mut step = workload(&["{producerRate: 20, burst: {everySeconds: 300, seconds: 1}}"]);
+        let lengths = Lengths::new(&step, watch().budget, &Options::default());
+        for verdict in [Verdict::Kept, Verdict::Missed { by: Culprit::Cluster, is_near: true }] {
+            let disk = Disk::new(100_000, 1, Duration::ZERO);
+            let (ladder, _) = plan_rates(20, &Options::default(), lengths, &disk).unwrap();
+            let mut outcomes = Vec::new();
+            while let Next::Step { rate, is_long } = ladder.next(&outcomes) {
+                step.rate = rate;
+                let seconds = lengths.measured_s(rate, is_long);
+                let whole_s = lengths.lead_in_s(seconds) + seconds;
+                let due = Schedule { start_us: 0, rate }.count_before(&step, whole_s * 1_000_000);
+                assert!(
+                    due <= lengths.records_max(rate, whole_s)
+                        && lengths.records_max(rate, whole_s) <= 100_000
+                );
+                outcomes.push(Outcome { rate, is_long, verdict });
+            }
+        }
+    }
+
+    #[test]
+    fn large_keys_count_against_the_disk() {
+        let kinds = [
+            "{producerRate: 1, keyDistributor: RANDOM_NANO, keySize: 1010}",
+            "{producerRate: 1, keySize: 500}",
+        ];
+        assert_eq!(workload(&kinds).size_with_key_mean(), 510);
+    }
+
+    #[test]
+    fn a_step_without_a_due_record_is_an_error() {
+        let late =
+            workload(&["{producerRate: 5, burst: {everySeconds: 300, seconds: 1, afterSeconds: 100}}"]);
+        assert!(samples_due(&late, watch().budget).unwrap_err().contains("no record to measure is due"));
+    }
+
+    #[test]
+    fn only_consumed_records_are_samples_of_end_to_end_latency() {
+        let unread = "{producerRate: 75, subscriptionsPerTopic: 0}";
+        let options = Options::default();
+        let some = workload(&[unread, "{producerRate: 25}"]);
+        let records_min = |budget| Lengths::new(&some, budget, &options).records_min;
+        assert_eq!(records_min(end_to_end()), 4 * records_min(watch().budget));
+        assert_eq!([watch().budget, end_to_end()].map(|it| samples_due(&some, it)), [Ok(6000), Ok(1500)]);
+        let none = workload(&[unread, "{producerRate: 0}"]);
+        assert!(
+            check(&none, end_to_end(), &options).unwrap_err().contains("needs a workload with consumers")
+        );
     }
 }
