@@ -10,6 +10,8 @@ const KINDS_MAX: usize = 40;
 /// `corelog bench` has a thread for each client. More topics become more partitions.
 const TOPICS_MAX: usize = 100;
 const CLIENTS_PER_TOPIC_MAX: f64 = 9.0;
+/// Groups lose members to stay within this. No group is dropped, since each one reads all records.
+const CONSUMERS_MAX: f64 = 300.0;
 const PRODUCER_BYTES_PER_SECOND: f64 = 20e6;
 const PRODUCER_RECORDS_PER_SECOND: f64 = 100e3;
 /// The rate at the top level is a whole number, which is close enough from here on.
@@ -28,6 +30,7 @@ struct Kind<'a> {
 
 pub fn to_yaml(traffic: &Traffic) -> String {
     let kinds = kinds(traffic);
+    let members_max = members_max(&kinds, traffic);
     let period_s = kinds.iter().filter_map(|kind| kind.burst).map(|burst| burst.period_s).fold(0.0, f64::max);
     let mut text = format!(
         "# What `corelog migrate check` saw in {:.0} s on {} topics with {} partitions:
@@ -49,7 +52,9 @@ useRandomizedPayloads: true
     if let [only] = &kinds[..]
         && only.rate() >= WHOLE_RATE_MIN
     {
-        text.extend(only.lines(traffic, only.rate().round()).iter().map(|line| format!("{line}\n")));
+        text.extend(
+            only.lines(traffic, only.rate().round(), members_max).iter().map(|line| format!("{line}\n")),
+        );
         return text;
     }
     text.push_str("topicKinds:\n");
@@ -60,7 +65,9 @@ useRandomizedPayloads: true
             String::new()
         };
         text.push_str(&format!("  - name: {:?}\n", format!("{}{others}", kind.topics[0].name)));
-        text.extend(kind.lines(traffic, short(kind.rate())).iter().map(|line| format!("    {line}\n")));
+        text.extend(
+            kind.lines(traffic, short(kind.rate()), members_max).iter().map(|line| format!("    {line}\n")),
+        );
     }
     text
 }
@@ -101,6 +108,23 @@ fn kinds(traffic: &Traffic) -> Vec<Kind<'_>> {
     kinds
 }
 
+/// The most members of a group with which all kinds together stay within [`CONSUMERS_MAX`]; at least 1.
+fn members_max(kinds: &[Kind<'_>], traffic: &Traffic) -> f64 {
+    let consumers = |max: f64| -> f64 {
+        let of_kind = |kind: &Kind<'_>| {
+            let (topics, partitions) = kind.layout(traffic);
+            topics as f64 * kind.groups() * kind.members(partitions).min(max)
+        };
+        kinds.iter().map(of_kind).sum()
+    };
+    let limits = (2..=CLIENTS_PER_TOPIC_MAX as u8).map(f64::from);
+    limits.rev().find(|max| consumers(*max) <= CONSUMERS_MAX).unwrap_or(1.0)
+}
+
+fn clients(count: Option<f64>) -> f64 {
+    count.unwrap_or(1.0).round().clamp(1.0, CLIENTS_PER_TOPIC_MAX)
+}
+
 impl<'a> Kind<'a> {
     fn new(topics: Vec<&'a TopicTraffic>, times: &[f64]) -> Self {
         let sum = |poll: usize| topics.iter().map(|topic| topic.counts[poll]).sum();
@@ -119,13 +143,26 @@ impl<'a> Kind<'a> {
         (rate >= self.rate() / 2.0).then(|| sum / rate)
     }
 
-    fn lines(&self, traffic: &Traffic, rate: f64) -> Vec<String> {
+    fn groups(&self) -> f64 {
+        clients(self.mean(|topic| Some(topic.groups?.0)))
+    }
+
+    fn members(&self, partitions: usize) -> f64 {
+        clients(self.mean(|topic| Some(topic.groups?.1))).min(partitions as f64)
+    }
+
+    /// The number of topics in the file, and the partitions of each.
+    fn layout(&self, traffic: &Traffic) -> (usize, usize) {
         let all_partitions: usize = self.topics.iter().map(|topic| topic.partition_counts.len()).sum();
         let topics = match traffic.topics.len() {
             ..=TOPICS_MAX => self.topics.len(),
             _ => self.topics.len().min(1 + (TOPICS_MAX - KINDS_MAX) * all_partitions / traffic.partitions()),
         };
-        let partitions = (all_partitions as f64 / topics as f64).round().max(1.0) as usize;
+        (topics, (all_partitions as f64 / topics as f64).round().max(1.0) as usize)
+    }
+
+    fn lines(&self, traffic: &Traffic, rate: f64, members_max: f64) -> Vec<String> {
+        let (topics, partitions) = self.layout(traffic);
         let mut lines = vec![
             format!("topics: {topics}"),
             format!("partitionsPerTopic: {partitions}"),
@@ -142,14 +179,13 @@ impl<'a> Kind<'a> {
             self.mean(|it| it.records.transaction_ms)
                 .map(|ms| format!("transactionMs: {}", ms.ceil().max(1.0))),
         );
-        let clients = |count: Option<f64>| count.unwrap_or(1.0).round().clamp(1.0, CLIENTS_PER_TOPIC_MAX);
         let size = self.mean(|topic| Some(topic.records.size_mean())).unwrap_or(0.0);
         let load =
             (size / PRODUCER_BYTES_PER_SECOND).max(1.0 / PRODUCER_RECORDS_PER_SECOND) * rate / topics as f64;
-        let members = clients(self.mean(|topic| Some(topic.groups?.1))).min(partitions as f64);
+        let members = self.members(partitions).min(members_max);
         let ratio = self.mean(|topic| Some(topic.records.compression?.1));
         lines.extend([
-            format!("subscriptionsPerTopic: {}", clients(self.mean(|topic| Some(topic.groups?.0)))),
+            format!("subscriptionsPerTopic: {}", self.groups()),
             format!("consumerPerSubscription: {members}"),
             "# Not observed: enough producers for the rate.".into(),
             format!("producersPerTopic: {}", clients(Some(load.ceil()))),
@@ -307,5 +343,26 @@ mod tests {
         let code = bench::main(&["workloads".to_owned(), file.display().to_string()]);
         std::fs::remove_file(file).unwrap();
         assert_eq!(code, 0);
+    }
+
+    #[test]
+    fn many_consumers_lose_members_and_keep_their_groups() {
+        for (count, groups, members) in [(3, 9.0, 9.0), (30, 3.0, 3.0), (100, 9.0, 1.0)] {
+            let topic = |number| TopicTraffic {
+                name: format!("t{number}"),
+                rate: 10.0,
+                counts: vec![10.0],
+                partition_counts: vec![1.0; 12],
+                records: Records { sizes: vec![(100.0, 1.0)], ..Records::default() },
+                groups: Some((groups, 12.0)),
+            };
+            let topics = (0..count).map(topic).collect();
+            let text = to_yaml(&Traffic { times: vec![0.0, 1.0], topics, ..Traffic::default() });
+            for (key, expected) in [("subscriptionsPerTopic", groups), ("consumerPerSubscription", members)] {
+                let mut values: Vec<f64> = text.lines().filter_map(|line| value(line, key)).collect();
+                values.dedup();
+                assert_eq!(values, [expected], "{key} of {count} topics");
+            }
+        }
     }
 }
