@@ -17,7 +17,7 @@ use bench::capacity::{Curve, Search};
 use kafka_client::signals;
 
 use super::cluster::Cluster;
-use crate::rig::baseline::{self, Baseline, REMOVAL};
+use crate::rig::baseline::{self, Baseline, REMOVAL, WarmUp};
 use crate::rig::servers::{Plan, RunningServer, Server};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, machine, repository};
 use crate::sys::Cpus;
@@ -122,6 +122,12 @@ fn next_budget(saved: &Saved, subject: Subject, nodes: usize) -> Option<f64> {
         .find(|ms| saved.get(subject, nodes, *ms).is_none_or(|entry| !entry.curve.is_finished()))
 }
 
+/// The compiler's highest share: at the end of the warm-up, during the searches, or in an `earlier` run.
+fn compiler_percent(warm_up: Option<WarmUp>, earlier: Option<f64>) -> Option<f64> {
+    let own = warm_up.map(|it| it.compiler_percent.max(it.measured_compiler_percent));
+    own.into_iter().chain(earlier).reduce(f64::max)
+}
+
 impl Run {
     fn start_and_search(&self, subject: Subject, nodes: usize, saved: &mut Saved) -> io::Result<()> {
         let dir = self.setup.dir.join(format!("{}-{nodes}", subject.name()));
@@ -169,20 +175,19 @@ impl Run {
         };
         // Both brokers create their internal topics in this first load.
         warm(1)?;
-        let warmed =
+        let mut warmed =
             baseline.warm_on(running, || warm(WARM_SECONDS.min(self.warm_seconds_max.ceil() as u64)))?;
-        let compiler_percent = warmed.warm_up().map(|warm_up| warm_up.compiler_percent);
         std::thread::sleep(REMOVAL);
 
         let began = Instant::now();
         let has_time = || began.elapsed().as_secs_f64() < self.search_seconds_max;
         while let Some(budget_ms) = next_budget(saved, subject, nodes).filter(|_| has_time()) {
             let earlier = saved.get(subject, nodes, budget_ms).or(saved.get(subject, nodes, BUDGET_MS));
-            // Steps that are reused keep the flaw of their warm-up.
-            let percents = [compiler_percent, earlier.and_then(|entry| entry.compiler_percent)];
-            let compiler_percent = percents.into_iter().flatten().reduce(f64::max);
+            // Steps that are reused keep the flaw of their run.
+            let earlier_percent = earlier.and_then(|entry| entry.compiler_percent);
             let earlier = earlier.map(|entry| entry.curve.clone());
-            let mut save = |curve: &Curve| {
+            let mut save = |curve: &Curve, warm_up: Option<WarmUp>| {
+                let compiler_percent = compiler_percent(warm_up, earlier_percent);
                 saved.put(Entry {
                     subject,
                     nodes,
@@ -192,19 +197,28 @@ impl Run {
                 });
                 saved.write(&self.folder)
             };
-            let curve = self.search(subject, running, budget_ms)?.run(earlier.as_ref(), &mut |curve| {
-                // The removal of a long step's files must not disturb the next step.
-                if curve.steps.last().is_some_and(|step| step.is_long) {
-                    std::thread::sleep(REMOVAL);
-                }
-                save(curve).is_ok() && has_time()
+            let mut search = self.search(subject, running, budget_ms)?;
+            let before = warmed.warm_up();
+            let mut last_saved = None;
+            let curve = warmed.during(|| {
+                search.run(earlier.as_ref(), &mut |curve| {
+                    // The removal of a long step's files must not disturb the next step.
+                    if curve.steps.last().is_some_and(|step| step.is_long) {
+                        std::thread::sleep(REMOVAL);
+                    }
+                    last_saved = Some(curve.clone());
+                    save(curve, before).is_ok() && has_time()
+                })
             });
             println!("{}: {}", subject.label(), curve.answer());
             // The step that failed is not saved, so the next run repeats it.
             if let Some(failure) = curve.failure() {
+                if let Some(curve) = last_saved {
+                    save(&curve, warmed.warm_up())?;
+                }
                 return Err(io::Error::other(format!("{}: {failure}", subject.label())));
             }
-            save(&curve)?;
+            save(&curve, warmed.warm_up())?;
         }
         Ok(())
     }
@@ -247,5 +261,19 @@ impl Run {
             if flusher::is_needed() { "imitated" } else { "on" },
             if self.is_tuned { "tuned" } else { "Kafka's defaults" }
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_compiler_counts_during_the_search_too() {
+        let warm_up =
+            WarmUp { seconds: 60.0, passes: 4, compiler_percent: 2.0, measured_compiler_percent: 9.0 };
+        assert_eq!(compiler_percent(Some(warm_up), Some(3.0)), Some(9.0));
+        assert_eq!(compiler_percent(Some(warm_up), Some(20.0)), Some(20.0));
+        assert_eq!(compiler_percent(None, None), None);
     }
 }

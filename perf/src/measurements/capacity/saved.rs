@@ -25,7 +25,8 @@ pub struct Entry {
     pub nodes: usize,
     /// The workload and the lengths of the steps. A search continues only with the same.
     pub method: String,
-    /// For Kafka: its compiler's share of a core, in percent, at the end of the warm-up.
+    /// For Kafka: its compiler's share of a core, in percent, at the end of the warm-up or during the
+    /// search, whichever is higher.
     pub compiler_percent: Option<f64>,
     pub curve: Curve,
 }
