@@ -113,8 +113,8 @@ lane() {
 # Every cargo command of the short parts selects corelog too. Cargo then chooses the same features as for the whole
 # workspace, and compiles no crate twice. --examples adds those of the dev-dependencies; there are no examples.
 build_compat() { cargo build -q -p compat -p corelog --bin compat --examples; }
-# The binary, and the program whose instructions are counted.
-build_release() { cargo build -q --release -p corelog -p benches --bin corelog --bin pattern; }
+# The binary, and the programs whose instructions are counted.
+build_release() { cargo build -q --release -p corelog -p benches -p turns --bin corelog --bin pattern --bin turns; }
 # Those, and the driver of the clients.
 build() { build_compat && build_broker; }
 build_broker() {
@@ -280,7 +280,8 @@ short_part() {
       BUDGETS=replicated,keyed node_budgets || return
       [ -z "${TESTED_BINARY:-}" ] || unset IS_BUILT
       PATTERN_BIN=${IS_BUILT:+$PWD/target/release/pattern} cargo_test -p benches -p corelog --test counts instructions &&
-        cargo_test -p shards -p corelog --test instructions && cargo_test -p broker -p corelog --test api instructions;;
+        cargo_test -p shards -p corelog --test instructions && cargo_test -p broker -p corelog --test api instructions &&
+        { [ -n "${IS_BUILT:-}" ] || cargo build -q --release -p corelog -p benches -p turns --bin turns; } && target/release/turns;;
     it)
       [ -z "${IS_DEBUG:-}" ] || use_debug_binary || return
       # `it:limits` has both backends.

@@ -124,6 +124,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     ("bench", &["protocol", "kafka-client"]),
     ("benches", &["protocol", "security", "storage", "raft", "metadata", "broker"]),
+    ("turns", &["protocol", "storage", "metadata", "broker", "benches"]),
     ("fleet", &["tls"]),
     ("appliance", &["protocol", "tls", "client", "metadata", "fleet", "topology", "it"]),
 ];
@@ -167,7 +168,7 @@ const MODULES: &[(&str, &[&str])] = &[
 ];
 
 /// Crates that may depend on `broker`, tests included.
-const BROKER_DEPENDENTS: &[&str] = &["shards", "sim", "benches"];
+const BROKER_DEPENDENTS: &[&str] = &["shards", "sim", "benches", "turns"];
 
 /// Folders without I/O. `storage/src/jobs` does file I/O behind a trait, and is exempt.
 const PURE: &[&str] = &[

@@ -311,7 +311,9 @@ pub fn receive_buffer(frame: &[u8], count: usize) -> Vec<BytesMut> {
     (0..count).map(|_| buffer.split_to(frame.len())).collect()
 }
 
-fn broker() -> Broker {
+/// The registration of the harness's broker.
+#[must_use]
+pub fn broker() -> Broker {
     Broker {
         id: ID,
         epoch: BrokerEpoch(1),

@@ -3,5 +3,7 @@
 //! `cargo run --release -p benches --bin pattern` prints the costs; `tests/counts.rs` enforces their budgets.
 
 pub mod allocations;
+pub mod callgrind;
+pub mod counted_turn;
 pub mod harness;
 pub mod profile;

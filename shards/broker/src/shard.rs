@@ -149,6 +149,12 @@ impl Shard {
         self.node.metrics.deferred
     }
 
+    /// For the test of the longest turn, which checks that it has met every timer.
+    #[must_use]
+    pub fn next_step(&self) -> Option<Timer> {
+        self.node.steps.front().copied()
+    }
+
     /// Borrows the requests separately from the rest of the shard.
     fn requests<'a>(&'a mut self, now: Now, effects: &'a mut Effects) -> (&'a mut Requests, Turn<'a>) {
         let Self { node, partitions, producer_ids, .. } = self;
