@@ -334,8 +334,7 @@ mod tests {
     fn sampled(budget_bytes: f64, size: fn(i64) -> usize, compaction: i64) -> Records {
         let batch = |first: i64| {
             let mut batch = BatchBuilder::new(Offset(first));
-            (first..first + 10)
-                .for_each(|it| _ = batch.append(Timestamp(0), None, Some(&vec![7; size(it)]), []));
+            (first..first + 10).for_each(|it| batch.append(Timestamp(0), None, Some(&vec![7; size(it)]), []));
             batch.finish()
         };
         let log: Vec<Vec<u8>> = (0..20_000).step_by(10).map(batch).collect();
@@ -364,7 +363,7 @@ mod tests {
     fn batches_that_are_in_two_windows_do_not_outweigh_single_large_records() {
         let batch = |first: i64, count: usize, size: usize| {
             let mut batch = BatchBuilder::new(Offset(first));
-            (0..count).for_each(|_| _ = batch.append(Timestamp(0), None, Some(&vec![7; size]), []));
+            (0..count).for_each(|_| batch.append(Timestamp(0), None, Some(&vec![7; size]), []));
             batch.finish()
         };
         let pair = |first| [batch(first, 100, 100), batch(first + 100, 1, 90_000)];

@@ -75,7 +75,8 @@ impl ProducerTable {
     /// Returns the previous entry.
     pub(super) fn insert(&mut self, id: ProducerId, entry: ProducerEntry) -> Option<ProducerEntry> {
         let (slot, is_new) = self.get_or_add(id);
-        Some(std::mem::replace(slot, entry)).filter(|_| !is_new)
+        let previous = std::mem::replace(slot, entry);
+        (!is_new).then_some(previous)
     }
 
     pub(super) fn remove(&mut self, id: ProducerId) {

@@ -23,7 +23,7 @@ fn shop_traffic(address: SocketAddr, stop: &Receiver<()>) {
     let mut send = |topic: &str, partition: u32, count: usize, size: usize| {
         let now = Timestamp(UNIX_EPOCH.elapsed().unwrap().as_millis() as i64);
         let mut batch = BatchBuilder::new(Offset(0));
-        (0..count).for_each(|_| _ = batch.append(now, None, Some(&vec![b'x'; size]), []));
+        (0..count).for_each(|_| batch.append(now, None, Some(&vec![b'x'; size]), []));
         connection.produce(topic, partition as i32, &batch.finish(), &ProduceOptions::default()).unwrap();
     };
     let began = Instant::now();

@@ -332,7 +332,6 @@ pub fn fetch(
             topic: topic.name.as_str().into(),
             topic_id: topic.id,
             partitions: partitions.collect(),
-            ..Default::default()
         }],
         ..Default::default()
     };
