@@ -168,7 +168,9 @@ impl Partitions {
             Timer::RemoteRead(token) => tasks.remote_reads.on_timer(cx, table, path, token),
             Timer::Maintenance(round) => tasks.on_round_timer(cx, table, round),
             // Retention and the cleaner must not delete records under a config that was replaced.
-            Timer::MaintenanceSlice if !table.stale.is_empty() => cx.node.steps.push_back(timer),
+            Timer::MaintenanceSlice if !table.stale.is_empty() || !cx.node.stale_topics.is_empty() => {
+                cx.node.steps.push_back(timer);
+            }
             Timer::MaintenanceSlice => tasks.continue_rounds(cx, table),
             Timer::Clean(key) => tasks.cleaner.on_timer(cx, table, key),
             Timer::Repair(key) => tasks.repairs.on_timer(cx, table, key),

@@ -163,3 +163,25 @@ fn wide_fetch_does_not_wait_if_its_client_has_left_while_its_session_was_built()
     rig.pass(100);
     assert_eq!(with_records(&mut rig, sent), Some(Vec::new()));
 }
+
+/// How many of many topics lose an old record, if retention is due in the pass that changes its default.
+fn expired_count(retention_ms: &str) -> usize {
+    let mut rig =
+        Rig::shards(&[("log.retention.check.interval.ms", "60000"), ("log.initial.task.delay.ms", "60000")]);
+    rig.restart_with(1);
+    let names = Vec::from_iter((1..=TOPICS_COUNT).map(|id| format!("t{id}")));
+    for (id, name) in (1..).zip(&names) {
+        rig.topic(name, id, 1);
+        rig.produce(name, 0, 1_000);
+    }
+    rig.freeze(0, 61_000);
+    rig.apply(&[config(Resource::broker(protocol::BrokerId(1)), "log.retention.ms", retention_ms)]);
+    rig.pass(62_000);
+    names.iter().filter(|name| rig.read(&format!("{name}-0/00000000000000000000.log")).is_none()).count()
+}
+
+#[test]
+fn retention_does_not_overtake_a_raised_default() {
+    assert_eq!(expired_count("86400000"), usize::from(TOPICS_COUNT));
+    assert_eq!(expired_count("-1"), 0);
+}
