@@ -36,9 +36,13 @@ impl Turn<'_> {
         (self.partitions, Cx { now: self.now, node: self.node, effects: self.effects })
     }
 
-    /// Applies the current metadata to a replica, if it is stale.
+    /// Applies the current metadata to a replica, if it or its topic is stale.
     #[inline]
     pub fn maybe_refresh(&mut self, key: PartitionKey) {
+        if !self.node.stale_topics.is_empty() {
+            let (partitions, cx) = &mut self.partitions_cx();
+            partitions.refresh_config(cx, key.topic);
+        }
         if !self.partitions.table.stale.is_empty() {
             let (partitions, cx) = &mut self.partitions_cx();
             partitions.refresh(cx, key);
