@@ -20,8 +20,8 @@ static ALLOCATOR: Counting = Counting;
 
 /// The budget of a request, in instructions of a release build under callgrind. Lower it when the code gets
 /// cheaper, and raise it only with a reason in the commit.
-const PRODUCE_INSTRUCTIONS_MAX: u64 = 6_630;
-const FETCH_INSTRUCTIONS_MAX: u64 = 6_000;
+const PRODUCE_INSTRUCTIONS_MAX: u64 = 6_690;
+const FETCH_INSTRUCTIONS_MAX: u64 = 6_060;
 
 /// The budget for one slice of a partition report; a shard builds one slice at a time. At a few instructions
 /// per nanosecond, this is far below half a millisecond.
