@@ -91,7 +91,7 @@ fn a_config_change_allocates_nothing_for_other_share_groups() {
 /// The topics have configs of their own, which are costly to resolve.
 #[test]
 fn a_change_of_leaders_allocates_nothing_for_each_partition_that_the_shard_does_not_own() {
-    let [few, many] = [10_u128, 1_000].map(|topics_count| {
+    let [few, many] = [110_u128, 1_000].map(|topics_count| {
         let ids = (0..topics_count).map(|number| Uuid((1_000 + number).to_be_bytes()));
         let led_by = |leader| {
             let replicas = vec![BrokerId(2), BrokerId(3)];
@@ -117,10 +117,11 @@ fn a_change_of_leaders_allocates_nothing_for_each_partition_that_the_shard_does_
         harness.push_metadata(&led_by(BrokerId(3)).collect::<Vec<_>>());
         let before = (allocations::totals(), harness.counts);
         harness.run();
-        assert_eq!((harness.counts.turns, harness.counts.jobs), (before.1.turns + 1, before.1.jobs));
+        // Two jobs free what the change has replaced, and the second turn has their results.
+        assert_eq!((harness.counts.turns, harness.counts.jobs), (before.1.turns + 2, before.1.jobs + 2));
         allocations::totals().0 - before.0.0
     });
-    assert!(many <= few && few < 10, "{few} allocations for 50 partitions, {many} for 5,000");
+    assert!(many <= few && few < 10, "{few} allocations for 550 partitions, {many} for 5,000");
 }
 
 #[test]
