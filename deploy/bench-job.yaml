@@ -1,4 +1,4 @@
-# Loads a cluster with `corelog bench` from several pods at once, and merges their results. See docs/bench.md.
+# Loads a cluster with `corelog bench` from several pods at once, and merges their results. See docs/run/bench.md.
 # Set the image, BOOTSTRAP and WORKLOAD. To change the number of pods, change completions, parallelism and PODS.
 apiVersion: v1
 kind: PersistentVolumeClaim

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034 # tests/run reads the lists
-# The parts of tests/run: their names, their tiers and their commands. docs/testing.md says what each shows.
+# The parts of tests/run: their names, their tiers and their commands. docs/internals/testing.md says what each shows.
 
 # shellcheck source=tests/tools.sh
 . tests/tools.sh

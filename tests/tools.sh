@@ -168,7 +168,7 @@ print_install_command() {
     package=$(debian_package "$tool")
     if [ -n "$package" ]; then packages+=("$package"); else others+=("$tool"); fi
   done < <(tr ' ' '\n' | grep . | sort -u)
-  [ ${#others[@]} = 0 ] || echo "Missing, and not in Debian (see docs/testing.md): ${others[*]}"
+  [ ${#others[@]} = 0 ] || echo "Missing, and not in Debian (see docs/internals/testing.md): ${others[*]}"
   [ ${#packages[@]} = 0 ] ||
     echo "To run the skipped tests: sudo apt-get install $(printf '%s\n' "${packages[@]}" | sort -u | paste -sd ' ')"
 }

@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. They assume one cluster, with every broker and controller scraped as the job `kafka`.
-# docs/monitoring.md says what to do about each.
+# docs/run/monitoring.md says what to do about each.
 groups:
   - name: corelog
     rules:

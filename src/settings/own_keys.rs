@@ -18,8 +18,8 @@ pub fn is_own_key(key: &str) -> bool {
 #[rustfmt::skip]
 pub const OWN_KEYS: &[(&str, &str, &str)] = &[
     (RUNTIME, "`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"),
-    (OFFLOAD, "[Depends on the disks](../sizing.md#disks)", "Whether worker threads write all appends, so that a slow disk never blocks a shard"),
-    (own::DISK_GATE, "`true`", "Whether [a gate](../sizing.md#background-work) keeps each disk's queue short. With `false`, background work is unpaced and the kernel writes back, as on Kafka"),
+    (OFFLOAD, "[Depends on the disks](../deploy/sizing.md#disks)", "Whether worker threads write all appends, so that a slow disk never blocks a shard"),
+    (own::DISK_GATE, "`true`", "Whether [a gate](../deploy/sizing.md#background-work) keeps each disk's queue short. With `false`, background work is unpaced and the kernel writes back, as on Kafka"),
     (SHARDS, "Physical cores - 1, up to 16; on a small host one per CPU, up to 3", "The number of shards"),
     (CPUS, "All that the process may use", "The CPUs to run on, such as `0-3,8`"),
     (metadata::config::failover::KEY, "`default`", "`fast` replaces a frozen, cut-off or slow node within about a second"),

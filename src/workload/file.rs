@@ -1,4 +1,4 @@
-//! Groups the observed topics into kinds, and writes them as a workload file (`docs/workloads.md`).
+//! Groups the observed topics into kinds, and writes them as a workload file (`docs/run/workloads.md`).
 //!
 //! Invariant: however topics are grouped, the file has their records, their bytes and about their partitions.
 

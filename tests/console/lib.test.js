@@ -9,6 +9,7 @@ import { overlapCounts, separated, withGaps } from "../../tools/console/web/app/
 import { jsonTokens } from "../../tools/console/web/app/lib/payload.js";
 import { poll } from "../../tools/console/web/app/lib/poll.js";
 import { escaped } from "../../tools/console/web/app/lib/text.js";
+import { linkTarget } from "../../tools/console/web/app/pages/manual.js";
 
 const indented = (text) => jsonTokens(text)?.map((token) => token.text).join("");
 const csvRow = (key) => recordsCsv([{ partition: 0, offset: "1", timestamp: 9e18, key, value: null, headers: [], headerCount: 0 }]).split("\r\n")[1];
@@ -89,4 +90,11 @@ test("a poll has one request in flight, pauses in a hidden tab, and aborts when 
   calls[2].respond();
   await waitAnHour();
   assert.deepEqual([calls.length, calls[2].signal.aborted], [3, true]);
+});
+
+test("a link of the manual names a page without its folder, unless that page is of the reference", () => {
+  assert.equal(linkTarget("console.md", "#access"), "console.md#access");
+  assert.equal(linkTarget("console.md", "storage.md"), "storage.md");
+  assert.equal(linkTarget("console.md", "../deploy/sizing.md#disks"), "sizing.md#disks");
+  for (const other of ["../reference/balancing.md", "../../deploy/README.md"]) assert.equal(linkTarget("console.md", other), other);
 });

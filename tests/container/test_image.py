@@ -25,7 +25,7 @@ class Image(Case):
 
     def test_each_documented_build_command_sets_the_version_label(self) -> None:
         version = tomllib.loads((REPOSITORY / "Cargo.toml").read_text())["workspace"]["package"]["version"]
-        for name in ["deploy/Containerfile", "docs/container.md", "docs/strimzi.md"]:
+        for name in ["deploy/Containerfile", "docs/deploy/container.md", "docs/deploy/strimzi.md"]:
             text = re.sub(r"\\\n#?", "", (REPOSITORY / name).read_text())
             arguments = re.search(r"(?:docker|podman) build (.*)", text)[1]
             self.assertIn(f"CORELOG_VERSION={version}", sh("sh", "-c", f"echo {arguments}", cwd=REPOSITORY).split(), name)

@@ -1,12 +1,17 @@
-//! The docs describe today's product: their links resolve, and no page or file name keeps a diary.
+//! The docs describe today's product: their links resolve, every page that the product names exists, and no
+//! page or file name keeps a diary.
 
-use super::{TOP, files, report, root, walk};
+use super::{TOP, files, report, root, under, walk};
 use std::path::Path;
 
 /// Phrases that tell of a past run.
 const DIARY: [&str; 7] =
     ["we have seen", "was run again", "were run again", "second try", "last run", "earlier run", "so far we"];
 const MONTHS: &str = "January February March April May June July August September October November December";
+/// These name a page by its file name alone, as the `manual` field of a problem does.
+const NAMING_BY_FILE: [&str; 3] = ["src/admin", "tools/console", "tools/kafka-client/src"];
+/// The file names of their pages need not be unique, so nothing names them without their folder.
+const NAMED_BY_PATH: [&str; 2] = ["docs/internals", "docs/reference"];
 
 #[test]
 fn every_relative_link_resolves() {
@@ -17,13 +22,53 @@ fn every_relative_link_resolves() {
             for link in links(&line).filter(|link| !link.contains("://") && !link.starts_with("mailto:")) {
                 let (path, anchor) = link.split_once('#').unwrap_or((link, ""));
                 let target = if path.is_empty() { page.clone() } else { page.with_file_name("").join(path) };
-                if !target.exists() || !anchor.is_empty() && !has_heading(&target, anchor) {
+                if !resolves(&target, anchor) {
                     found.push(format!("{name}:{number}: {link}"));
                 }
             }
         }
     }
     report("links that do not resolve", found);
+}
+
+#[test]
+fn every_path_of_a_document_exists() {
+    let mut found = Vec::new();
+    for (name, text) in sources().into_iter().chain(pages()) {
+        for mention in mentions(&text).map(|it| it.trim_start_matches(['.', '/'])) {
+            let (path, anchor) = mention.split_once('#').unwrap_or((mention, ""));
+            if path.starts_with("docs/") && !resolves(&root().join(path), anchor) {
+                found.push(format!("{name}: {mention}"));
+            }
+        }
+    }
+    report("documents that do not exist", found);
+}
+
+#[test]
+fn every_page_that_the_product_names_by_file_exists_once() {
+    let pages = files(".md").into_iter().map(|(path, _)| path);
+    let pages: Vec<_> = pages.filter(|it| under(it, &["docs"]) && !under(it, &NAMED_BY_PATH)).collect();
+    let mut found = Vec::new();
+    let mut mentions_count = 0;
+    for (name, text) in sources().into_iter().filter(|(name, _)| under(name, &NAMING_BY_FILE)) {
+        for mention in mentions(&text).filter(|it| !it.contains('/') && !it.starts_with(char::is_uppercase)) {
+            let (file, anchor) = mention.split_once('#').unwrap_or((mention, ""));
+            let paths: Vec<_> = pages.iter().filter(|path| Path::new(path).ends_with(file)).collect();
+            if !matches!(paths[..], [path] if resolves(&root().join(path), anchor)) {
+                found.push(format!("{name}: {mention}"));
+            }
+            mentions_count += 1;
+        }
+    }
+    assert!(mentions_count > 50, "{mentions_count}");
+    report("names that lead to no page or heading, or to several pages", found);
+}
+
+#[test]
+fn documents_are_found_in_messages_and_in_code() {
+    let text = "See docs/a/b.md. f(\"c-d.md#e\", `../g.md`); x.md5; *.md";
+    assert_eq!(mentions(text).collect::<Vec<_>>(), ["docs/a/b.md", "c-d.md#e", "../g.md"]);
 }
 
 #[test]
@@ -77,6 +122,28 @@ fn pages() -> Vec<(String, String)> {
         Some((name, std::fs::read_to_string(entry.path()).ok()?))
     });
     top.chain(files(".md")).collect()
+}
+
+/// Every text file but the pages, the recorded results and this file.
+fn sources() -> Vec<(String, String)> {
+    let mut names = vec!["Cargo.toml".to_owned()];
+    TOP.iter().chain(&[".ci", ".github"]).for_each(|top| walk(&root().join(top), &mut names));
+    names.retain(|it| !it.ends_with(".md") && !under(it, &["tests/results"]) && it != "tests/tidy/docs.rs");
+    let read = |name: String| Some((std::fs::read_to_string(root().join(&name)).ok()?, name));
+    names.into_iter().filter_map(read).map(|(text, name)| (name, text)).collect()
+}
+
+/// The names and paths of Markdown files in any text, each with its anchor.
+fn mentions(text: &str) -> impl Iterator<Item = &str> {
+    let lines = text.lines().filter(|line| line.contains(".md"));
+    let words =
+        lines.flat_map(|line| line.split(|c: char| !c.is_ascii_alphanumeric() && !"-_./#".contains(c)));
+    let words = words.map(|word| word.trim_end_matches('.'));
+    words.filter(|word| *word != ".md" && (word.ends_with(".md") || word.contains(".md#")))
+}
+
+fn resolves(path: &Path, anchor: &str) -> bool {
+    path.exists() && (anchor.is_empty() || has_heading(path, anchor))
 }
 
 /// The lines outside code blocks, with their numbers and without their inline code.

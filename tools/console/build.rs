@@ -19,6 +19,8 @@ const CONTENT_TYPES: [(&str, &str); 8] = [
 ];
 /// At the top of `web/`, scripts and texts configure the development tools.
 const TOP_EXTENSIONS: [&str; 4] = ["html", "css", "svg", "png"];
+/// In the other folders of `docs/`, a file name is unique, and the console names a page by it.
+const UNSERVED_DOCS: [&str; 2] = ["internals", "reference"];
 
 fn main() -> std::io::Result<()> {
     let folder = |variable| PathBuf::from(std::env::var_os(variable).expect("cargo sets it"));
@@ -53,7 +55,9 @@ fn main() -> std::io::Result<()> {
         let name = path.strip_prefix(web).expect("it was found there").to_string_lossy();
         text += &String::from_utf8_lossy(&add(&name, path)?);
     }
-    for path in entries(docs).iter().filter(|path| extension(path) == "md") {
+    let folders = entries(docs).into_iter().filter(|it| !UNSERVED_DOCS.iter().any(|name| it.ends_with(name)));
+    let pages: Vec<_> = folders.flat_map(|folder| entries(&folder)).collect();
+    for path in pages.iter().filter(|path| extension(path) == "md") {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         if text.contains(&*name) {
             watch(path);

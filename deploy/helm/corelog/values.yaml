@@ -77,7 +77,7 @@ admin:
   # false closes it, and the probes use port 9405.
   enabled: true
 
-# Add the sysctl net.ipv4.tcp_slow_start_after_idle=0 if the kubelet and Pod Security allow it (docs/sizing.md).
+# Add the sysctl net.ipv4.tcp_slow_start_after_idle=0 if the kubelet and Pod Security allow it (docs/deploy/sizing.md).
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 1000

@@ -1,4 +1,4 @@
-//! `corelog bench`: an open-loop load generator for any Kafka-compatible cluster. `docs/bench.md` is its
+//! `corelog bench`: an open-loop load generator for any Kafka-compatible cluster. `docs/run/bench.md` is its
 //! manual.
 //!
 //! Each producer and consumer is a client of `kafka_client` on a thread of its own. `run` drives them;

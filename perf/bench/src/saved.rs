@@ -1,4 +1,4 @@
-//! The JSON form of a result. `docs/bench.md` describes the fields.
+//! The JSON form of a result. `docs/run/bench.md` describes the fields.
 //!
 //! Invariant: a result holds whole histograms, so that results can be merged; percentiles in the file are
 //! derived, and are not read back.

@@ -1,5 +1,5 @@
 //! A workload: the keys of a workload file, checked, and the workloads that are built in. The format extends
-//! that of the OpenMessaging Benchmark; `docs/workloads.md` describes it.
+//! that of the OpenMessaging Benchmark; `docs/run/workloads.md` describes it.
 //!
 //! Invariant: every error names the file, the line where there is one, and the cause.
 

@@ -1,4 +1,4 @@
-//! Writes the figures of `docs/performance.md` and of the README from the saved results.
+//! Writes the figures of `docs/start/performance.md` and of the README from the saved results.
 //!
 //! Invariants:
 //! - only the text between a pair of markers is replaced;
@@ -175,7 +175,10 @@ fn render(repository: &Path) -> io::Result<[(&'static str, String); 2]> {
         io::Result::Ok((page, parts.iter().try_fold(fs::read_to_string(repository.join(page))?, replace)?))
     };
     let manual = [("headline", block(saved.manual(&trouble))), ("trouble", block(trouble.manual()))];
-    Ok([page("README.md", &[("headline", block(saved.readme()))])?, page("docs/performance.md", &manual)?])
+    Ok([
+        page("README.md", &[("headline", block(saved.readme()))])?,
+        page("docs/start/performance.md", &manual)?,
+    ])
 }
 
 impl Saved {
@@ -213,7 +216,7 @@ impl Saved {
         let lines: Vec<_> = lines.filter(|(_, pair)| pair.is_some()).collect();
         let mut origins = origins(&lines);
         origins.extend(trouble.own_sides());
-        format!("{}\n{}\n", table(&lines, "../perf/results"), conditions(&origins))
+        format!("{}\n{}\n", table(&lines, "../../perf/results"), conditions(&origins))
     }
 
     /// The line's figures, or why no page may show them.

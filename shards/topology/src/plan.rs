@@ -1,5 +1,5 @@
 //! The tuning of a machine, as one pure function: CPUs, interrupts, queue settings and kernel arguments.
-//! `docs/reference/appliance-tuning.md` has the rules and their sources.
+//! `docs/appliance/appliance-tuning.md` has the rules and their sources.
 //!
 //! A card's settings are for the queues that it has now. After a change of its channels, plan again.
 

@@ -390,11 +390,8 @@ mod tests {
     }
 
     #[test]
-    fn every_rule_has_its_heading_in_the_manual_and_enough_samples() {
+    fn every_rule_has_enough_samples() {
         for rule in RULES {
-            let (page, anchor) = rule.manual.split_once('#').unwrap();
-            let text = file(&format!("docs/{page}")).to_lowercase().replace(' ', "-");
-            assert!(text.contains(&format!("#-{anchor}\n")), "{}", rule.manual);
             assert!(rule.window_s() < SAMPLE_SPACING_S * (SAMPLES_COUNT_MAX - 1) as f64, "{}", rule.kind);
         }
     }

@@ -89,7 +89,7 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
 pub fn body() -> String {
     let mut text = "\
 These limits are fixed; configurable ones are in [config.md](config.md). For what a client sees at a limit, read
-[differences.md](../differences.md#resource-limits). A full queue is counted as a [drop](../monitoring.md#dropped-work).
+[differences.md](differences.md#resource-limits). A full queue is counted as a [drop](../run/monitoring.md#dropped-work).
 "
     .to_owned();
     for (title, limits) in SECTIONS {

@@ -30,7 +30,7 @@ fn check(page: &str, title: &str, body: &str) {
 fn the_config_reference_matches_the_key_tables() {
     let mut body = "\
 Every key of Kafka 4.4 and what Corelog does with it. An honoured key means what Kafka's documentation says.
-[configuration.md](../configuration.md) explains the other classes and how to check your own file.
+[configuration.md](../deploy/configuration.md) explains the other classes and how to check your own file.
 
 ## Corelog's own keys
 

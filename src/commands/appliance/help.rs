@@ -18,7 +18,7 @@ Commands:
   rollback  Return to the previous release, one node at a time
   reboot    Reboot nodes, one at a time
 
-A NODE is HOST or HOST:PORT; the default port is 9406. See docs/appliance-fleet.md.
+A NODE is HOST or HOST:PORT; the default port is 9406. See docs/appliance/appliance-fleet.md.
 ";
 
 const KEYS: &str = "\

@@ -85,7 +85,7 @@ Rebuild the quorum after a majority of controllers is lost
 Usage: corelog cluster recover FILE [--force]
 
 Prints the last epoch and offset in the metadata log of the stopped node that FILE configures. Follow the
-procedure in docs/recovery.md: this can lose acknowledged records.
+procedure in docs/failures/recovery.md: this can lose acknowledged records.
 
 Options:
   --force  Make this controller the only voter, with the metadata that it has

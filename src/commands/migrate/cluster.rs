@@ -102,7 +102,7 @@ fn judge_quorum(survey: &Survey, report: &mut Report) {
             "Remove them with `corelog cluster unregister-controller`."
         } else {
             "Before you raise one, run a Corelog controller with each of these ids once as an observer, as \
-             docs/upgrading.md describes."
+             docs/run/upgrading.md describes."
         };
         report.warning("quorum", message, remedy).node(*id);
     }

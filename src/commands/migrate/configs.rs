@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 const ON_HOST: &str =
     "Run `corelog config check FILE` on each host, as Kafka's user and with its KAFKA_OPTS.";
 const REPLACE: &str =
-    "Change or remove it in server.properties. docs/configuration.md lists the built-in plugins.";
+    "Change or remove it in server.properties. docs/deploy/configuration.md lists the built-in plugins.";
 
 #[derive(Default, Debug)]
 pub struct Configs {

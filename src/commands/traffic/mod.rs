@@ -35,7 +35,8 @@ List the slowest requests of the last day, each with its cause
 
 Usage: corelog slow-requests [--bootstrap-server HOST:PORT | --url URL] [OPTIONS]
 
-Requests that are still waiting come first. docs/slow-requests.md has the remedy for each cause. Times of day are UTC.
+Requests that are still waiting come first. docs/failures/slow-requests.md has the remedy for each cause.
+Times of day are UTC.
 
 Options:
   --last PERIOD                 Such as 10m or 2h, extended to the start of a minute. Default: 24h
@@ -345,7 +346,7 @@ mod tests {
         assert_eq!(
             slow_requests(figures(json!({"1": node})), &options).0,
             "\
-Node 1: the watchdog reports that log dir /data is stuck. See docs/sick-nodes.md.
+Node 1: the watchdog reports that log dir /data is stuck. See docs/failures/sick-nodes.md.
 Node 1: shard 0 has been blocked for 6000 ms (disk: write in /data). Its requests are waiting, and cannot be listed.
 Node 1: core 2 did not respond. Its requests may be waiting, and cannot be listed.
 

@@ -114,7 +114,10 @@ pub fn clients(report: &Clients) -> String {
 /// A line for each alert of a watchdog, and for each core that has not listed its requests.
 fn stalls(report: &SlowRequests) -> String {
     let stuck = report.stuck.iter().map(|it| {
-        (it.node_id, format!("the watchdog reports that {} is stuck. See docs/sick-nodes.md.", it.row.name))
+        (
+            it.node_id,
+            format!("the watchdog reports that {} is stuck. See docs/failures/sick-nodes.md.", it.row.name),
+        )
     });
     let silent = report.silent.iter().map(|it| {
         let SilentCore { core, cause, culprit, blocked_ms } = &it.row;

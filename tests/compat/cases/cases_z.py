@@ -1,4 +1,4 @@
-"""Z. Intended differences: bugs of Apache Kafka 4.4.0 that Corelog does not have; docs/differences.md lists them.
+"""Z. Intended differences: bugs of Apache Kafka 4.4.0 that Corelog does not have; docs/reference/differences.md lists them.
 
 Each case states both results. On Kafka it passes only if the bug shows, and on Corelog only if it does not.
 """

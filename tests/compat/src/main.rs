@@ -28,7 +28,7 @@
 //!                   `moves` and `moves-mixed` under the balancer
 //!   compat kafka-tests Kafka's own integration tests. With `own`, `kafka-controllers` or
 //!                   `kafka-brokers` on clusters
-//!   compat pages    regenerates docs/compatibility.md and its appendices from `results/`
+//!   compat pages    regenerates docs/reference/compatibility.md and its appendices from `results/`
 //!   compat record   saves lines `WORD NAME [reason]` from stdin as results of the named suite
 //!   compat tools    Kafka's console tools, line by line what they print against Apache Kafka 4.4.0
 //!   compat transactions histories of transactions while the node is killed; `transactions kafka` tries it on

@@ -320,7 +320,7 @@ fn watch(broker: &Node, users: &[String; 2]) -> Outcome {
     })
 }
 
-/// Follows docs/migrate.md on three nodes, while Kafka's own producer writes.
+/// Follows docs/start/migrate.md on three nodes, while Kafka's own producer writes.
 fn take_over(kafka: &Kafka) -> Outcome {
     let settings = [("min.insync.replicas", "2")];
     let mut cluster =

@@ -1,4 +1,4 @@
-//! The secured example files of `docs/security.md` on Apache Kafka and its Java client.
+//! The secured example files of `docs/secure/security.md` on Apache Kafka and its Java client.
 //!
 //! Corelog accepts files that Kafka rejects, so only Kafka shows that the examples allow the way back. The
 //! files are read from the page. Only hosts, paths, the key store's password and the other two voters change.
@@ -12,7 +12,8 @@ use it::folder::Folder;
 use it::node::{CLUSTER_ID, Node};
 
 pub fn check(report: &mut Report) {
-    let page = std::fs::read_to_string(here().join("../../docs/security.md")).expect("the page exists");
+    let page =
+        std::fs::read_to_string(here().join("../../docs/secure/security.md")).expect("the page exists");
     let trust_store = ("/etc/corelog/ca.pem", data("ca.crt"));
     let mut node = Node::existing(Folder::new("secured-manual"), |folder, [client, _, controller]| {
         let changes = [

@@ -41,7 +41,7 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
 
 /// Runs the example of the manual, which starts a cluster of its own.
 fn pytest_example() -> Result<String, Box<dyn std::error::Error>> {
-    let page = std::fs::read_to_string(here().join("../../docs/test-your-application.md"))?;
+    let page = std::fs::read_to_string(here().join("../../docs/start/test-your-application.md"))?;
     let example = page.split("```").find_map(|block| block.strip_prefix("python\n")).ok_or("no example")?;
     let folder = Folder::new("pytest");
     folder.file("test_example.py", example);

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { buffer } from "node:stream/consumers";
-import { existsSync } from "node:fs";
+import { existsSync, globSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { chromium } from "playwright-core";
@@ -13,6 +13,12 @@ import { ROOT } from "./cluster.js";
 const TIMEOUT_MS = Number(process.env.BROWSER_TIMEOUT_MS ?? 120_000);
 const VIEWPORT = { width: 1280, height: 800 };
 const FLAGS = ["--disable-gpu", "--disable-quic", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"];
+
+/** The file of a page that the console names without its folder. */
+function manualPage(name) {
+  const [path] = globSync(`docs/*/${name}`, { cwd: ROOT }).filter((found) => !/^docs\/(internals|reference)\//.test(found));
+  return join(ROOT, path);
+}
 
 export function launch() {
   const onPath = process.env.PATH.split(delimiter).flatMap((folder) => ["chromium", "chromium-browser"].map((name) => join(folder, name)));
@@ -60,7 +66,7 @@ export class Tab {
   async #serveSource() {
     await this.page.context().route(/\/console\/(?!api\/)/, async (route) => {
       const name = new URL(route.request().url()).pathname.slice("/console/".length);
-      if (name.startsWith("manual/")) return route.fulfill({ path: join(ROOT, "docs", name.slice("manual/".length)) });
+      if (name.startsWith("manual/")) return route.fulfill({ path: manualPage(name.slice("manual/".length)) });
       const path = join(ROOT, "tools/console/web", name || "index.html");
       if (name) return route.fulfill({ path });
       const policy = (await route.fetch({ url: `${this.url}api/session` })).headers()["content-security-policy"];

@@ -1,4 +1,4 @@
-"""The shell blocks of `docs/container.md` run as they are written."""
+"""The shell blocks of `docs/deploy/container.md` run as they are written."""
 
 import re
 import subprocess
@@ -6,7 +6,7 @@ import subprocess
 from dockerd.case import Case, checkout, docker, inspect
 from engine import REPOSITORY, TIMEOUT_S, sh, wait_until
 
-BLOCKS = re.findall(r"^```sh\n(.*?)^```", (REPOSITORY / "docs/container.md").read_text(), re.DOTALL | re.MULTILINE)
+BLOCKS = re.findall(r"^```sh\n(.*?)^```", (REPOSITORY / "docs/deploy/container.md").read_text(), re.DOTALL | re.MULTILINE)
 
 
 def block(words):

@@ -29,7 +29,7 @@ class Testcontainers(Case):
         self.assertEqual(served, ["apache", "confluent", "zookeeper", "kraft"])
 
     def test_the_manual_shows_what_these_tests_run(self):
-        page = (REPOSITORY / "docs/test-your-application.md").read_text()
+        page = (REPOSITORY / "docs/start/test-your-application.md").read_text()
         self.assertIn(page.split("```java\n")[1].split("\n```")[0], Path(__file__).with_name("Modules.java").read_text())
         self.assertIn('`KafkaContainer("corelog")`', page)
 

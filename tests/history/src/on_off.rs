@@ -64,7 +64,7 @@ impl Mode {
     /// The longest that a client may wait. `off_ms` is its wait with the mechanisms off, or `None` for a
     /// fault whose handling no setting turns off.
     pub fn wait_ms_max(self, off_ms: Option<u64>) -> u64 {
-        // The longest times in docs/sick-nodes.md and docs/failover.md.
+        // The longest times in docs/failures/sick-nodes.md and docs/failures/failover.md.
         let failover_ms = if self == Self::Fast { 3_000 } else { 12_000 };
         off_ms.unwrap_or(0).max(failover_ms) + BACKOFF_MS
     }

@@ -319,7 +319,7 @@ pub mod tests {
 
     #[test]
     fn examples_of_the_network_manual_are_valid() {
-        let manual = include_str!("../../../../docs/appliance-network.md");
+        let manual = include_str!("../../../../docs/appliance/appliance-network.md");
         let examples: Vec<&str> =
             manual.split("```").filter_map(|it| it.strip_prefix("properties")).collect();
         assert!(!examples.is_empty());

@@ -1,4 +1,4 @@
-//! The result of a capacity search, which is also its JSON form. `docs/bench.md` describes the fields.
+//! The result of a capacity search, which is also its JSON form. `docs/run/bench.md` describes the fields.
 //!
 //! Invariant: a step holds its histograms, so it can be judged again by another budget.
 

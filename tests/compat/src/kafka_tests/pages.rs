@@ -71,7 +71,7 @@ pub fn one_node() -> Result<String, String> {
     let text = String::from(
         "# Kafka's own tests on one node\n\n\
          Apache Kafka 4.4.0 publishes its integration tests. They run unchanged against a Corelog process. This page is generated\n\
-         by `compat pages` ([testing.md](../testing.md)); [compatibility.md](../compatibility.md) has the summary.\n\n\
+         by `compat pages` ([testing.md](../internals/testing.md)); [compatibility.md](compatibility.md) has the summary.\n\n\
          - **passes**: as on Apache Kafka.\n\
          - **fails**: passes on Apache Kafka and not here. [suites.md](suites.md) has the reasons.\n\
          - **looks inside**: needs an object in Kafka's own JVM, or also fails on an Apache Kafka that runs outside the test.\n\

@@ -102,8 +102,8 @@ impl BrokerProcess {
         format!("{}\n...\n{}", lines.join("\n"), self.log_end())
     }
 
-    /// Detects a Kafka startup bug (`docs/differences.md`) that blocks `read_committed` consumers at a
-    /// transaction.
+    /// Detects a Kafka startup bug (`docs/reference/differences.md`) that blocks `read_committed` consumers
+    /// at a transaction.
     pub fn has_skipped_markers(&self) -> bool {
         self.log().contains("these partitions are likely deleted already and hence can be skipped")
     }

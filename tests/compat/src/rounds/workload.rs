@@ -81,8 +81,8 @@ impl Workload {
 
     /// Runs one turn of the workload. A Kafka broker that will be killed gets no DeleteRecords, because it
     /// would lose the new log start offset. It also gets no writes to `small`, because after a restart it may
-    /// put more into a segment than its own recovery can index (`docs/differences.md`). Its first run does
-    /// write to `small`, so that Corelog recovers a tiny index written by Kafka.
+    /// put more into a segment than its own recovery can index (`docs/reference/differences.md`). Its first
+    /// run does write to `small`, so that Corelog recovers a tiny index written by Kafka.
     pub fn run(&mut self, broker: &mut Client, is_doomed_kafka: bool) {
         self.turn += 1;
         // Configs change first, because Kafka's broker applies a change shortly after it is acknowledged.

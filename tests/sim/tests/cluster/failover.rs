@@ -1,5 +1,5 @@
-//! `corelog.failover=fast` under frozen, stuttering and cut-off nodes, with the times of docs/failover.md.
-//! The usual audit checks that no acknowledged record is lost.
+//! `corelog.failover=fast` under frozen, stuttering and cut-off nodes, with the times of
+//! docs/failures/failover.md. The usual audit checks that no acknowledged record is lost.
 
 use std::cell::RefCell;
 use std::rc::Rc;

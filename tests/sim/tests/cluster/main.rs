@@ -1,7 +1,7 @@
 //! Cluster simulation: the real state machines of several nodes, with a seeded network, disks and clocks.
 //!
 //! `plan` expands a seed; `cluster`, `wires` and `faults` execute it; `clients` are the workload; and `audit`
-//! checks every turn. docs/testing.md describes how to run seeds.
+//! checks every turn. docs/internals/testing.md describes how to run seeds.
 
 mod addresses;
 mod audit;

@@ -6,7 +6,7 @@ use serde::Serialize;
 #[cfg_attr(test, derive(ts_rs::TS))]
 #[serde(rename_all = "camelCase")]
 pub struct Balancer {
-    /// On this node. `docs/balancing.md` explains each.
+    /// On this node. `docs/run/balancing.md` explains each.
     pub state: BalancerState,
     /// The broker that runs it. Only that broker has the moves and figures. Always null on a controller-only
     /// node.

@@ -73,7 +73,7 @@ pub struct WaitingRequest {
     pub partition: Option<i32>,
     /// The total without the waits that the client asked for, such as a fetch's wait for records.
     pub delay_ms: f64,
-    /// Such as `disk`. `docs/slow-requests.md` has them all.
+    /// Such as `disk`. `docs/failures/slow-requests.md` has them all.
     pub cause: String,
     pub culprit: String,
 }

@@ -11,7 +11,7 @@ pub struct Problem {
     pub kind: String,
     pub title: String,
     pub cause: String,
-    /// A page of the manual, relative to `docs/`, such as `recovery.md#a-disk-is-full`.
+    /// A page of the manual by its file name, without its folder, such as `storage.md#a-full-disk`.
     pub manual: Option<String>,
     /// Selects the slow requests that it is about.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "super::present")]

@@ -1,7 +1,7 @@
 // Generated from src/api/balancer.rs by src/api/tests.rs. Do not edit.
 
 export type Balancer = {
-  /** On this node. `docs/balancing.md` explains each. */
+  /** On this node. `docs/run/balancing.md` explains each. */
   state: BalancerState,
   /** The broker that runs it. Only that broker has the moves and figures. Always null on a controller-only node. */
   activeBroker: number | null,

@@ -79,7 +79,7 @@ export type SlowRequest = {
   partition: number | null,
   /** The total without the waits that the client asked for, such as a fetch's wait for records. */
   delayMs: number,
-  /** Such as `disk`. `docs/slow-requests.md` has them all. */
+  /** Such as `disk`. `docs/failures/slow-requests.md` has them all. */
   cause: string,
   culprit: string,
 };
@@ -134,7 +134,7 @@ export type WaitingRequest = {
   partition: number | null,
   /** The total without the waits that the client asked for, such as a fetch's wait for records. */
   delayMs: number,
-  /** Such as `disk`. `docs/slow-requests.md` has them all. */
+  /** Such as `disk`. `docs/failures/slow-requests.md` has them all. */
   cause: string,
   culprit: string,
 };

@@ -6,7 +6,7 @@ export type Problem = {
   kind: string,
   title: string,
   cause: string,
-  /** A page of the manual, relative to `docs/`, such as `recovery.md#a-disk-is-full`. */
+  /** A page of the manual by its file name, without its folder, such as `storage.md#a-full-disk`. */
   manual: string | null,
   /** Selects the slow requests that it is about. */
   requests?: RequestsOf | null,

@@ -10,7 +10,7 @@ use crate::failure::Exception;
 use protocol::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The kind of each problem and its page of the manual.
+/// The kind of each problem and its page of the manual, by file name.
 const MANUAL: [(&str, &str); 15] = [
     ("quorum_no_leader", "recovery.md#a-majority-of-controllers-is-lost"),
     ("offline_partitions", "recovery.md#a-partition-has-no-leader"),
@@ -329,20 +329,6 @@ mod tests {
     use super::*;
     use crate::health::broker_configs::{BrokerConfigs, Throttle};
     use protocol::client::describe_quorum::ReplicaState;
-
-    #[test]
-    fn every_problem_links_to_a_heading_of_the_manual() {
-        for (_, link) in MANUAL {
-            let (page, anchor) = link.split_once('#').unwrap();
-            let text =
-                std::fs::read_to_string(format!("{}/../../docs/{page}", env!("CARGO_MANIFEST_DIR"))).unwrap();
-            let mut headings = text.lines().filter_map(|line| Some(line.split_once("## ")?.1));
-            assert!(
-                headings.any(|heading| heading.to_lowercase().replace(',', "").replace(' ', "-") == anchor),
-                "{link}"
-            );
-        }
-    }
 
     #[test]
     fn a_voter_that_fetches_under_a_new_directory_id_has_no_vote() {

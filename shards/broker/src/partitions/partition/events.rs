@@ -1,7 +1,8 @@
 //! The INFO messages about this shard's partitions: created, deleted, role, configs, segment deletion, fenced
 //! producers.
 //!
-//! Clients can trigger all of them in bulk, so all are rate-limited. `docs/logging.md` lists their fields.
+//! Clients can trigger all of them in bulk, so all are rate-limited. `docs/run/logging.md` lists their
+//! fields.
 
 use std::collections::BTreeSet;
 

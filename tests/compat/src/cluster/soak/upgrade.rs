@@ -1,5 +1,5 @@
 //! The soak's cluster starts on the previous release, is rolled to the tested binary, runs the balancer and
-//! Cruise Control's reporter, and is rolled back as `docs/upgrading.md` describes.
+//! Cruise Control's reporter, and is rolled back as `docs/run/upgrading.md` describes.
 //!
 //! The active controller is replaced last, so that each release controls the brokers of the other while they
 //! work together (`mixed`). In the end the clients read their whole histories from the previous release, out

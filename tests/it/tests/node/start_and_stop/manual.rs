@@ -26,18 +26,18 @@ fn the_readme_runs_as_printed() {
 
 #[test]
 fn the_quick_start_runs_as_printed() {
-    Reader::new(consecutive_ports(), None).follow("docs/quickstart.md");
+    Reader::new(consecutive_ports(), None).follow("docs/start/quickstart.md");
 }
 
 #[test]
 fn adding_and_removing_a_broker_runs_as_printed() {
     let end = Some("## Add or remove a controller");
-    Reader::new(consecutive_ports(), None).follow_between("docs/cluster.md", "## Add a broker", end);
+    Reader::new(consecutive_ports(), None).follow_between("docs/run/cluster.md", "## Add a broker", end);
 }
 
 #[test]
 fn the_testing_page_runs_as_printed_and_with_all_its_settings() {
-    let page = read(&repository().join("docs/test-your-application.md"));
+    let page = read(&repository().join("docs/start/test-your-application.md"));
     let (_, rest) = page.split_once("```sh\n").expect("it has the block");
     let (script, _) = rest.split_once("```").expect("the block ends");
     let rows = page.lines().filter(|line| line.starts_with("| "));
@@ -54,13 +54,13 @@ fn the_testing_page_runs_as_printed_and_with_all_its_settings() {
 
 #[test]
 fn the_queue_example_runs_as_printed() {
-    Reader::new(consecutive_ports(), None).follow("docs/queues.md");
+    Reader::new(consecutive_ports(), None).follow("docs/concepts/queues.md");
 }
 
 #[test]
 fn the_tiered_storage_example_runs_as_printed() {
     Reader::new(consecutive_ports(), None).follow_between(
-        "docs/tiered-storage.md",
+        "docs/concepts/tiered-storage.md",
         "",
         Some("## Set up a cluster"),
     );
@@ -69,15 +69,15 @@ fn the_tiered_storage_example_runs_as_printed() {
 #[test]
 fn the_migration_page_takes_over_a_directory_that_kafka_wrote() {
     let kafka = archive::unpacked("static-clean");
-    let output = Reader::new(kafka.address().port(), Some(&kafka)).follow("docs/migrate.md");
+    let output = Reader::new(kafka.address().port(), Some(&kafka)).follow("docs/start/migrate.md");
     assert!(output.contains("A node would start") && output.lines().any(|line| line == "t.tx"), "{output}");
 }
 
 #[test]
 fn the_messages_that_the_manual_quotes_are_in_the_binary() {
-    let tiered = read(&repository().join("docs/tiered-storage.md"));
+    let tiered = read(&repository().join("docs/concepts/tiered-storage.md"));
     let table = tiered.split("\n\n").find(|it| it.starts_with("| Log message")).expect("it has the table");
-    let page = read(&repository().join("docs/recovery.md")) + table;
+    let page = read(&repository().join("docs/failures/recovery.md")) + table;
     let cells = page.lines().filter_map(|row| row.strip_prefix("| ")?.split(" | ").next());
     let quoted =
         cells.flat_map(|cell| cell.split(if cell.starts_with("``") { "``" } else { "`" }).skip(1).step_by(2));
@@ -109,8 +109,8 @@ fn the_alerts_and_the_dashboard_use_metrics_that_a_node_serves() {
 
 #[test]
 fn the_monitoring_page_says_what_to_do_about_every_alert() {
-    let [alerts, page] =
-        ["deploy/monitoring/alerts.yaml", "docs/monitoring.md"].map(|file| read(&repository().join(file)));
+    let [alerts, page] = ["deploy/monitoring/alerts.yaml", "docs/run/monitoring.md"]
+        .map(|file| read(&repository().join(file)));
     let names: Vec<&str> = alerts.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
     let cells = page.lines().filter_map(|row| row.strip_prefix("| ")?.split(" | ").next());
     let explained: Vec<&str> = cells.flat_map(|cell| cell.split(", ")).collect();

@@ -1,7 +1,7 @@
 //! Checks every node after each turn against the other nodes and the history.
 //!
-//! A violation's message starts with the name of its invariant; docs/testing.md lists them. The audit changes
-//! no node or disk.
+//! A violation's message starts with the name of its invariant; docs/internals/testing.md lists them. The
+//! audit changes no node or disk.
 
 mod files;
 mod ledger;

@@ -7,7 +7,7 @@ import { markdown } from "../lib/markdown.js";
 import { usePoll } from "../lib/poll.js";
 import { a, div, span, useLayoutEffect } from "../lib/view.js";
 
-/** The binary holds the pages that are named here. */
+/** The binary holds the pages that are named here. A page is named without its folder, as in a problem that a peer reports. */
 const PAGES = [
   "acls.md", "balancing.md", "cluster.md", "console.md", "deploy.md", "logging.md", "monitoring.md", "queues.md", "recovery.md", "schemas.md",
   "scrubbing.md", "security.md", "sick-nodes.md", "sizing.md", "slow-requests.md", "storage.md",
@@ -22,6 +22,15 @@ export function manualLink(target, text) {
   return PAGES.includes(file) ? a({ href: href(["manual", file, ...anchor]) }, text) : span({ title: `In the manual: ${target}` }, text);
 }
 
+/**
+ * The target for `manualLink` of a link in a page. A page of the reference or the internals keeps its folder, because its name is not unique.
+ * @param {string} file
+ * @param {string} link Such as `../run/storage.md#a-full-disk`.
+ */
+export function linkTarget(file, link) {
+  return link.startsWith("#") ? file + link : link.replace(/^\.\.\/(?!reference\/|internals\/)[a-z]+\//, "");
+}
+
 /** @param {{ file: string, anchor?: string }} props */
 export function Manual({ file, anchor }) {
   const text = usePoll(file, (signal) => load(file, signal), 60_000);
@@ -29,7 +38,7 @@ export function Manual({ file, anchor }) {
     if (anchor) document.getElementById(`manual-${anchor}`)?.scrollIntoView();
   }, [text.data, anchor]);
   /** @type {typeof manualLink} */
-  const link = (target, label) => manualLink(target.startsWith("#") ? file + target : target, label);
+  const link = (target, label) => manualLink(linkTarget(file, target), label);
   return loaded(text, (source) => div({ class: "manual" }, markdown(source, link)));
 }
 
@@ -45,5 +54,5 @@ async function load(file, signal) {
   } catch {
     // Reported below, like an error status.
   }
-  throw new Failure("unavailable", `The node did not send docs/${file}.`);
+  throw new Failure("unavailable", `The node did not send the manual's ${file}.`);
 }
