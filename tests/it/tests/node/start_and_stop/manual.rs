@@ -75,7 +75,7 @@ fn the_migration_page_takes_over_a_directory_that_kafka_wrote() {
 
 #[test]
 fn the_messages_that_the_manual_quotes_are_in_the_binary() {
-    let tiered = read(&repository().join("docs/concepts/tiered-storage.md"));
+    let tiered = read(&repository().join("docs/failures/tiered-storage-faults.md"));
     let table = tiered.split("\n\n").find(|it| it.starts_with("| Log message")).expect("it has the table");
     let page = read(&repository().join("docs/failures/recovery.md")) + table;
     let cells = page.lines().filter_map(|row| row.strip_prefix("| ")?.split(" | ").next());
