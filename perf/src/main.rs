@@ -19,7 +19,7 @@ use perf::rig::report::Report;
 use perf::rig::results::Results;
 use perf::rig::servers::{self, Server};
 use perf::rig::workload::{self, Shape, Workload};
-use perf::rig::{self, README_SECONDS_MIN, Setup};
+use perf::rig::{self, SUMMARY_SECONDS_MIN, Setup};
 use perf::sys::Cpus;
 
 const HELP: &str = include_str!("help.txt");
@@ -171,12 +171,8 @@ impl<'a> Options<'a> {
         let dir =
             if is_trial { std::env::temp_dir().join("corelog-perf-quick") } else { self.results_dir()? };
         println!("saved as {}", report.save(&dir)?.display());
-        // The measurement has succeeded, whatever becomes of the pages.
-        if !self.has("--out")
-            && !is_trial
-            && let Err(error) = manual::publish(rig::repository())
-        {
-            eprintln!("perf: the manual is not updated: {error}");
+        if !self.has("--out") && !is_trial {
+            publish_or_warn();
         }
         Ok(())
     }
@@ -264,7 +260,7 @@ fn headline(options: &Options<'_>) -> io::Result<()> {
             adds_zgc: options.adds_zgc(),
             rounds: options.positive("--rounds", if is_quick { 1 } else { 3 })?,
             seconds,
-            saturated_seconds: (2.0 * seconds).max(if out.is_none() { README_SECONDS_MIN } else { 0.0 }),
+            saturated_seconds: (2.0 * seconds).max(if out.is_none() { SUMMARY_SECONDS_MIN } else { 0.0 }),
             warm_seconds: options
                 .has("--warm-seconds")
                 .then(|| options.positive("--warm-seconds", 0.0))
@@ -310,7 +306,7 @@ fn keyed(options: &Options<'_>) -> io::Result<()> {
         rows: options.rows(&keyed::ROWS, Row::name)?,
         rounds,
         seconds,
-        readme_seconds: if publishes { seconds.max(README_SECONDS_MIN) } else { seconds },
+        summary_seconds: if publishes { seconds.max(SUMMARY_SECONDS_MIN) } else { seconds },
         baseline: options.baseline_with(baseline::ALL_CORES, if is_quick { 0.5 } else { 420.0 })?,
         adds_zgc: options.adds_zgc(),
         before: options.path("--baseline")?,
@@ -354,13 +350,24 @@ fn capacity(options: &Options<'_>) -> io::Result<()> {
         warm_seconds_max: options.positive("--warm-seconds", if is_quick { 1.0 } else { 300.0 })?,
         is_tuned: !options.has("--no-tuning"),
         is_fresh: options.has("--fresh"),
+        is_quick,
         folder: if is_quick && !options.has("--out") { trial } else { options.results_dir()? },
     };
     let verdicts = capacity::measure(&run);
     // The folder does not exist if the saved result was rejected.
     let _ = std::fs::remove_dir_all(&run.setup.dir);
     println!("\n{}\nsaved as {}", verdicts?.join("\n"), run.folder.join("capacity.json").display());
+    if !is_quick && !options.has("--out") {
+        publish_or_warn();
+    }
     Ok(())
+}
+
+/// A measurement has succeeded, whatever becomes of the pages.
+fn publish_or_warn() {
+    if let Err(error) = manual::publish(rig::repository()) {
+        eprintln!("perf: the manual is not updated: {error}");
+    }
 }
 
 fn cores(options: &Options<'_>) -> io::Result<()> {
@@ -620,7 +627,7 @@ fn network(options: &Options<'_>) -> io::Result<()> {
         rows: options.rows(&network::ROWS, |row| row.name.to_owned())?,
         rounds: options.positive("--rounds", if is_quick { 1 } else { 3 })?,
         seconds,
-        readme_seconds: seconds,
+        summary_seconds: seconds,
         rate: options.positive("--rate", 1000.0)?,
         may_lower_rate: !options.has("--rate"),
         partitions: options.positive("--partitions", 1)?,
@@ -631,7 +638,7 @@ fn network(options: &Options<'_>) -> io::Result<()> {
     let is_trial = is_quick || cfg!(debug_assertions) || !run.may_be_published();
     let publishes = !is_trial && !options.has("--no-save") && !options.has("--out");
     if publishes {
-        run.readme_seconds = seconds.max(README_SECONDS_MIN);
+        run.summary_seconds = seconds.max(SUMMARY_SECONDS_MIN);
     } else {
         println!("this run changes no page");
     }

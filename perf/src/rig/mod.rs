@@ -89,8 +89,8 @@ impl Setup {
     }
 }
 
-/// The shortest round of a row under load in a run that updates the README.
-pub const README_SECONDS_MIN: f64 = 30.0;
+/// The shortest round of a row under load in a run that updates the summary.
+pub const SUMMARY_SECONDS_MIN: f64 = 30.0;
 
 /// The server's CPU and the generator's.
 pub(crate) const SERVER_CPU: usize = 0;

@@ -2,11 +2,11 @@
 //! capacity`.
 //!
 //! Invariants:
-//! - the result is saved after each step, and a later run continues from it;
+//! - the result is saved after each step, and a later run continues from it, with the same binary;
 //! - in one run, a subject is started and warmed once, whatever its budgets.
 
 mod flusher;
-mod saved;
+pub(crate) mod saved;
 
 use std::fs;
 use std::io;
@@ -19,7 +19,7 @@ use kafka_client::signals;
 use super::cluster::Cluster;
 use crate::rig::baseline::{self, Baseline, REMOVAL, WarmUp};
 use crate::rig::servers::{Plan, RunningServer, Server};
-use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, machine, repository};
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, binary, machine, repository};
 use crate::sys::Cpus;
 use flusher::Flusher;
 use saved::{Entry, Saved};
@@ -42,6 +42,7 @@ pub struct Run {
     pub is_tuned: bool,
     /// Discards the saved searches of the chosen subjects and sizes.
     pub is_fresh: bool,
+    pub is_quick: bool,
     pub folder: PathBuf,
 }
 
@@ -96,6 +97,10 @@ pub fn measure(run: &Run) -> io::Result<Vec<String>> {
             format!("a saved search has another method; --fresh replaces it. It was: {}", other.method);
         return Err(io::Error::other(cause));
     }
+    if run.subjects.contains(&Subject::Corelog) {
+        saved.set_binary(binary::version(&run.setup.corelog)?, binary::is_development(&run.setup.corelog))?;
+    }
+    saved.is_quick = run.is_quick || (saved.is_quick && !saved.searches.is_empty());
     fs::create_dir_all(&run.setup.dir)?;
     signals::watch();
     for &nodes in &run.sizes {

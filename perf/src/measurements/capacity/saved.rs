@@ -9,7 +9,8 @@ use bench::capacity::{self, Curve, Limit, Section};
 use serde_json::{Value, json};
 
 use super::{BUDGET_MS, SUBJECTS, Subject, WIDE_BUDGET_MS};
-use crate::rig::machine;
+use crate::rig::baseline::COMPILER_PERCENT_MAX;
+use crate::rig::{binary, machine};
 
 const GOAL_RATIO: f64 = 4.0;
 
@@ -17,6 +18,11 @@ const GOAL_RATIO: f64 = 4.0;
 pub struct Saved {
     pub environment: Value,
     pub note: String,
+    /// What Corelog's binary prints for `--version`.
+    pub version: String,
+    pub is_development: bool,
+    /// A search is of a `--quick` run.
+    pub is_quick: bool,
     pub searches: Vec<Entry>,
 }
 
@@ -53,6 +59,9 @@ impl Saved {
         Ok(Self {
             environment: json["environment"].clone(),
             note: json["note"].as_str().unwrap_or_default().to_owned(),
+            version: json["corelog"].as_str().unwrap_or_default().to_owned(),
+            is_development: json[binary::IS_DEVELOPMENT] == true,
+            is_quick: json["quick"] == true,
             searches: searches.ok_or_else(invalid)?,
         })
     }
@@ -67,12 +76,11 @@ impl Saved {
                 "curve": entry.curve,
             })
         };
-        let json = json!({
-            "environment": self.environment,
-            "note": self.note,
-            "verdicts": self.verdicts(),
-            "searches": self.searches.iter().map(entry).collect::<Vec<_>>(),
-        });
+        let mut json = self.origin();
+        json["note"] = json!(self.note);
+        json["quick"] = json!(self.is_quick);
+        json["verdicts"] = json!(self.verdicts());
+        json["searches"] = self.searches.iter().map(entry).collect();
         fs::create_dir_all(folder)?;
         // A run that is killed must leave the earlier searches.
         let partial = folder.join("capacity.json.tmp");
@@ -87,6 +95,9 @@ impl Saved {
         notes.extend(machine::cpus(&self.environment).map(|cpus| {
             format!("On {cpus}. One node has one CPU and the generator another; three nodes and the generator share all.")
         }));
+        if !self.version.is_empty() && !self.note.contains(&self.version) {
+            notes.push(format!("Binary: {}.", self.version));
+        }
         notes.extend(Some(self.note.clone()).filter(|note| !note.is_empty()));
         let sections = self.sections();
         fs::write(
@@ -94,6 +105,27 @@ impl Saved {
             capacity::html("Capacity at a latency budget", &notes, &sections),
         )?;
         fs::write(folder.join("capacity.svg"), capacity::sheet(&sections))
+    }
+
+    /// The binary and the machine, in the fields that a report has for them.
+    pub fn origin(&self) -> Value {
+        json!({
+            "corelog": self.version,
+            binary::IS_DEVELOPMENT: self.is_development,
+            "environment": self.environment,
+        })
+    }
+
+    /// Fails if a search is of another binary.
+    pub fn set_binary(&mut self, version: String, is_development: bool) -> io::Result<()> {
+        if !self.searches.iter().any(|entry| entry.subject == Subject::Corelog) {
+            self.version = version;
+            self.is_development = is_development;
+        } else if self.version != version {
+            let cause = "a saved search is of another binary; --fresh --only corelog replaces it";
+            return Err(io::Error::other(format!("{cause}. It was: {}", self.version)));
+        }
+        Ok(())
     }
 
     pub fn get(&self, subject: Subject, nodes: usize, budget_ms: f64) -> Option<&Entry> {
@@ -126,7 +158,7 @@ impl Saved {
             format!("{} {figure}", subject.label())
         });
         let cold = self.kafkas(nodes, budget_ms).filter_map(|one| {
-            let percent = one.compiler_percent.filter(|percent| *percent >= crate::rig::baseline::COMPILER_PERCENT_MAX)?;
+            let percent = one.compiler_percent.filter(|_| one.was_compiling())?;
             Some(format!(
                 " {} was still compiling after its warm-up ({percent:.0} % of a core), which favours Corelog.",
                 one.subject.label()
@@ -141,21 +173,25 @@ impl Saved {
         )
     }
 
-    fn comparison(&self, nodes: usize, budget_ms: f64) -> String {
+    /// The searches in the order of [`SUBJECTS`], or why they have no verdict.
+    pub fn comparable(&self, nodes: usize, budget_ms: f64) -> Result<[&Entry; 3], &'static str> {
         let finished = |subject| self.get(subject, nodes, budget_ms).filter(|one| one.curve.is_finished());
-        let [Some(zgc), Some(g1), Some(corelog)] =
-            [Subject::KafkaZgc, Subject::KafkaG1, Subject::Corelog].map(finished)
-        else {
-            return "There is no verdict until all three searches have finished.".into();
+        let [Some(zgc), Some(g1), Some(corelog)] = SUBJECTS.map(finished) else {
+            return Err("There is no verdict until all three searches have finished.");
         };
-        let rate = |one: &Entry| one.curve.capacity.records_per_second;
-        if [zgc, g1, corelog]
-            .iter()
-            .any(|one| rate(one).is_none() && one.curve.capacity.limit == Limit::Generator)
-        {
-            return "The generator was the limit even at the lowest rate, so there is no verdict.".into();
+        let entries = [zgc, g1, corelog];
+        if entries.iter().any(|one| rate(one).is_none() && one.curve.capacity.limit == Limit::Generator) {
+            return Err("The generator was the limit even at the lowest rate, so there is no verdict.");
         }
-        let best = if rate(g1) > rate(zgc) { g1 } else { zgc };
+        Ok(entries)
+    }
+
+    fn comparison(&self, nodes: usize, budget_ms: f64) -> String {
+        let [zgc, g1, corelog] = match self.comparable(nodes, budget_ms) {
+            Ok(entries) => entries,
+            Err(why) => return why.into(),
+        };
+        let best = better(zgc, g1);
         let (ours, theirs) = match (rate(corelog), rate(best)) {
             (None, None) => return "Neither Kafka nor Corelog keeps this budget at any rate.".into(),
             (Some(_), None) => return "Kafka keeps this budget at no rate.".into(),
@@ -200,7 +236,7 @@ impl Saved {
     }
 
     /// The sizes and budgets that have a search and count.
-    fn cases(&self) -> impl Iterator<Item = (usize, f64)> {
+    pub fn cases(&self) -> impl Iterator<Item = (usize, f64)> {
         let all =
             [BUDGET_MS, WIDE_BUDGET_MS].into_iter().flat_map(|ms| super::SIZES.map(|nodes| (nodes, ms)));
         all.filter(|&(nodes, ms)| ms == BUDGET_MS || self.needs_wide_budget(nodes))
@@ -214,7 +250,22 @@ impl Saved {
     }
 }
 
-fn title(nodes: usize) -> &'static str {
+impl Entry {
+    pub fn was_compiling(&self) -> bool {
+        self.compiler_percent.is_some_and(|percent| percent >= COMPILER_PERCENT_MAX)
+    }
+}
+
+/// The search with the higher capacity.
+pub fn better<'a>(one: &'a Entry, other: &'a Entry) -> &'a Entry {
+    if rate(other) > rate(one) { other } else { one }
+}
+
+fn rate(entry: &Entry) -> Option<u64> {
+    entry.curve.capacity.records_per_second
+}
+
+pub fn title(nodes: usize) -> &'static str {
     if nodes == 1 { "One node" } else { "Three nodes" }
 }
 
@@ -222,16 +273,23 @@ fn title(nodes: usize) -> &'static str {
 mod tests {
     use super::*;
 
-    /// Searches on one node, in the order of `SUBJECTS`.
-    fn saved(results: [(Option<u64>, Limit); 3]) -> Saved {
-        let mut saved = Saved::default();
-        for (subject, (rate, limit)) in SUBJECTS.into_iter().zip(results) {
+    impl Entry {
+        /// A search on one node.
+        pub fn sample(subject: Subject, rate: Option<u64>, limit: Limit) -> Self {
             let mut curve: Curve =
                 serde_json::from_str(include_str!("../../../bench/snapshots/capacity.json")).unwrap();
             curve.capacity.records_per_second = rate;
             curve.capacity.limit = limit;
             curve.capacity.at_least = rate.is_some() && limit != Limit::Cluster;
-            saved.put(Entry { subject, nodes: 1, method: "m".into(), compiler_percent: None, curve });
+            Self { subject, nodes: 1, method: "The method.".into(), compiler_percent: None, curve }
+        }
+    }
+
+    /// Searches on one node, in the order of `SUBJECTS`.
+    fn saved(results: [(Option<u64>, Limit); 3]) -> Saved {
+        let mut saved = Saved::default();
+        for (subject, (rate, limit)) in SUBJECTS.into_iter().zip(results) {
+            saved.put(Entry::sample(subject, rate, limit));
         }
         saved
     }
@@ -265,6 +323,16 @@ mod tests {
             assert!(saved.verdicts()[0].ends_with(expected), "{:?}", saved.verdicts());
             assert_eq!(saved.needs_wide_budget(1), results[..2] == [none, none]);
         }
+    }
+
+    #[test]
+    fn searches_of_corelog_are_of_one_binary() {
+        let mut saved = Saved { version: "old".into(), ..saved([(Some(1000), Limit::Cluster); 3]) };
+        saved.set_binary("old".into(), false).unwrap();
+        assert!(saved.set_binary("new".into(), false).unwrap_err().to_string().ends_with("It was: old"));
+        saved.searches.retain(|entry| entry.subject != Subject::Corelog);
+        saved.set_binary("new".into(), false).unwrap();
+        assert_eq!(saved.origin()["corelog"], "new");
     }
 
     #[test]

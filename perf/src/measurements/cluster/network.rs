@@ -43,8 +43,8 @@ pub struct Run {
     pub rows: Vec<Row>,
     pub rounds: usize,
     pub seconds: f64,
-    /// The length of a round of [`ONE_MS`], which the README shows.
-    pub readme_seconds: f64,
+    /// The length of a round of [`ONE_MS`], which the summary shows.
+    pub summary_seconds: f64,
     /// Requests a second.
     pub rate: f64,
     /// Whether the rate is lowered, for all sides, until the warmed Kafka has CPU to spare.
@@ -88,7 +88,7 @@ const ONE_MS_LOSS: Row = Row { name: "1ms-loss", lost_per_million: 100, ..ONE_MS
 pub(crate) const TEN_MS: Row = Row { name: "10ms", round_trip_ms: 10, ..NO_DELAY };
 const TEN_MS_LOSS: Row = Row { name: "10ms-loss", round_trip_ms: 10, ..ONE_MS_LOSS };
 const TEN_MS_BATCHES: Row = Row { name: "10ms-batches", has_batches: true, ..TEN_MS };
-/// In the order of a run. The README's row comes late, when Kafka is warmest. Large batches come last, since
+/// In the order of a run. The summary's row comes late, when Kafka is warmest. Large batches come last, since
 /// Corelog's followers then fetch the partition on another connection.
 pub const ROWS: [Row; 6] = [TEN_MS_LOSS, ONE_MS_LOSS, TEN_MS, NO_DELAY, ONE_MS, TEN_MS_BATCHES];
 
@@ -157,7 +157,7 @@ pub fn compare(run: &Run) -> io::Result<(Report, Vec<String>)> {
 }
 
 fn begin(run: &Run) -> io::Result<Report> {
-    let Run { rounds, seconds, readme_seconds, partitions, .. } = run;
+    let Run { rounds, seconds, summary_seconds, partitions, .. } = run;
     let unoptimised = " The generator, the network and the bare server are an unoptimised build.";
     let method = format!(
         "A fixed rate of 1 KiB requests with `acks=all`, each alone on its connection. Partitions: {partitions}, with three \
@@ -165,7 +165,7 @@ fn begin(run: &Run) -> io::Result<Report> {
          lost. `batches` has a request of 100 KiB every 125 ms instead. TCP has Linux's defaults, except that the rows with \
          `loss` have `net.ipv4.tcp_slow_start_after_idle=0` for all sides. They leave Kafka out, which would also need \
          `net.ipv4.tcp_rto_min_us` for Corelog's short retransmission timeout. \
-         The clients are near, and all processes share all CPUs. {rounds} rounds of {readme_seconds} s in `1ms`, and of \
+         The clients are near, and all processes share all CPUs. {rounds} rounds of {summary_seconds} s in `1ms`, and of \
          {seconds} s in the other rows. The bare server sends without waiting. `cpu_percent` is of one core, for the three \
          nodes; `used_percent` is of all CPUs, for the nodes, the generator and the network.{}",
         if cfg!(debug_assertions) { unoptimised } else { "" }
@@ -220,7 +220,7 @@ fn measure_kafka(run: &mut Run, wan: &Wan, report: &mut Report) -> io::Result<Ve
     rows
 }
 
-/// Repeats [`ONE_MS`] once if the README could not show it, at a lower rate if Kafka was too busy. Returns
+/// Repeats [`ONE_MS`] once if the summary could not show it, at a lower rate if Kafka was too busy. Returns
 /// the rows that failed.
 fn measure_kafka_rows(
     run: &mut Run,
@@ -385,7 +385,7 @@ impl Run {
     }
 
     fn seconds_of(&self, row: Row) -> f64 {
-        if row == ONE_MS { self.readme_seconds } else { self.seconds }
+        if row == ONE_MS { self.summary_seconds } else { self.seconds }
     }
 }
 
@@ -500,7 +500,7 @@ mod tests {
             rows: vec![TEN_MS, ONE_MS],
             rounds: 3,
             seconds: 5.0,
-            readme_seconds: 30.0,
+            summary_seconds: 30.0,
             rate: 1000.0,
             may_lower_rate: true,
             partitions: 1,
@@ -544,7 +544,7 @@ mod tests {
     }
 
     #[test]
-    fn unfair_readme_row_of_kafka_is_repeated_once() {
+    fn unfair_summary_row_of_kafka_is_repeated_once() {
         for (flaw, expected_rates, has_other_row) in [
             ((USED, 60.0), &[1000.0][..], true),
             (("compiler_percent", 9.0), &[1000.0, 1000.0], true),

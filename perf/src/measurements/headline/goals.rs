@@ -234,7 +234,7 @@ impl Goal {
         }
     }
 
-    /// Like [`Self::evaluate`], but against Kafka in the take that the manual shows.
+    /// Like [`Self::evaluate`], but against Kafka in the take that the summary shows.
     pub(super) fn evaluate_as_published(self, results: &Results) -> GoalResult {
         match self.reference {
             Kafka | KafkaIn(_) => self.evaluate(&results.best_for_kafka(self)),

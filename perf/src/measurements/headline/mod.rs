@@ -50,7 +50,7 @@ pub struct Run {
     pub rounds: usize,
     /// The duration of a round on one core. The other short rounds are multiples of it.
     pub seconds: f64,
-    /// The duration of a round at the highest throughput of three nodes, which the README shows.
+    /// The duration of a round at the highest throughput of three nodes, which the summary shows.
     pub saturated_seconds: f64,
     /// The cap of each Kafka's warm-up. Without one, the caps are chosen so that the run ends in time.
     pub warm_seconds: Option<f64>,

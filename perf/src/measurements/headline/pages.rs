@@ -1,4 +1,4 @@
-//! Renders a headline result: the pairs for the manual, the comparisons, the plot, and all rounds.
+//! Renders a headline result: the pairs for the summary, the comparisons, the plot, and all rounds.
 //!
 //! Invariants:
 //! - The goals are on the terminal and in the JSON, and on no page.

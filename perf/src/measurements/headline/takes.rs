@@ -112,7 +112,7 @@ mod tests {
         fair_pair(results, row, quantity).map(|pair| pair.figures)
     }
 
-    fn kafka_in_readme(takes: &[(&str, f64, f64)]) -> Option<f64> {
+    fn kafka_in_summary(takes: &[(&str, f64, f64)]) -> Option<f64> {
         plain_pair(&measure(takes), Row::Saturated, "mb_per_s").map(|[_, kafka]| kafka)
     }
 
@@ -120,7 +120,7 @@ mod tests {
     fn every_table_shows_the_take_that_is_best_for_kafka() {
         let mut takes = [("a", 120.0, 1.0), ("a", 80.0, 1.0), ("a", 90.0, 1.0)];
         for _ in 0..takes.len() {
-            assert_eq!(kafka_in_readme(&takes), Some(120.0));
+            assert_eq!(kafka_in_summary(&takes), Some(120.0));
             let goals = figures(&measure(&takes));
             assert!(goals.contains("| 240 MB/s | Kafka: 120 MB/s |"), "{goals}");
             takes.rotate_left(1);
@@ -128,10 +128,10 @@ mod tests {
     }
 
     #[test]
-    fn kafka_that_was_still_compiling_reaches_the_readme_only_if_it_beat_a_warmed_one() {
-        assert_eq!(kafka_in_readme(&[("a", 120.0, 9.0), ("a", 80.0, 1.0)]), Some(120.0));
-        assert_eq!(kafka_in_readme(&[("a", 60.0, 9.0), ("a", 80.0, 1.0)]), Some(80.0));
-        assert_eq!(kafka_in_readme(&[("a", 120.0, 9.0), ("a", 80.0, 9.0)]), None);
+    fn kafka_that_was_still_compiling_reaches_the_summary_only_if_it_beat_a_warmed_one() {
+        assert_eq!(kafka_in_summary(&[("a", 120.0, 9.0), ("a", 80.0, 1.0)]), Some(120.0));
+        assert_eq!(kafka_in_summary(&[("a", 60.0, 9.0), ("a", 80.0, 1.0)]), Some(80.0));
+        assert_eq!(kafka_in_summary(&[("a", 120.0, 9.0), ("a", 80.0, 9.0)]), None);
     }
 
     #[test]
@@ -197,6 +197,6 @@ mod tests {
 
     #[test]
     fn another_binary_drops_the_earlier_takes() {
-        assert_eq!(kafka_in_readme(&[("a", 120.0, 1.0), ("a", 110.0, 1.0), ("b", 80.0, 1.0)]), Some(80.0));
+        assert_eq!(kafka_in_summary(&[("a", 120.0, 1.0), ("a", 110.0, 1.0), ("b", 80.0, 1.0)]), Some(80.0));
     }
 }

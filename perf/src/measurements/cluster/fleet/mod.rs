@@ -55,6 +55,11 @@ struct Subject {
 }
 
 pub const ROWS: [Row; 2] = [Row::One, Row::Three];
+pub(crate) const COMMAND: &str = "fleet";
+pub(crate) const ALONE: &str = "alone";
+pub(crate) const BESIDE: &str = "beside the tools";
+/// The result's field that is `true` if Kafka had ZGC.
+pub(crate) const HAS_ZGC: &str = "has_zgc";
 const BASELINE: &str = "baseline";
 const RATE: f64 = 500.0;
 /// A warm-up has this rate, and the tools' requests this many times as often.
@@ -89,8 +94,12 @@ impl Row {
         }
     }
 
-    fn title(self, case: &str) -> String {
-        format!("{}, {case}", if self == Self::One { "one node" } else { "three replicas" })
+    pub(crate) fn label(self) -> &'static str {
+        if self == Self::One { "one node" } else { "three replicas" }
+    }
+
+    pub(crate) fn title(self, case: &str) -> String {
+        format!("{}, {case}", self.label())
     }
 }
 
@@ -105,8 +114,9 @@ pub fn compare(run: &Run) -> io::Result<Report> {
         tools::describe(),
         run.seconds
     );
-    let mut report = run.setup.begin("fleet", "A small producer beside a large cluster's tools", &method)?;
+    let mut report = run.setup.begin(COMMAND, "A small producer beside a large cluster's tools", &method)?;
     report.baseline = Some(run.baseline);
+    report.fields[HAS_ZGC] = run.setup.has_zgc.into();
     if run.setup.has_zgc {
         "Here it has ZGC and a heap of 2g instead.".clone_into(&mut report.kafka_method);
     }
@@ -114,7 +124,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     let before = run.before.clone().map(|corelog| Setup { corelog, ..run.setup.clone() });
     for &row in &run.rows {
         for quantity in ["p999_ms", P999_OF_ALL] {
-            report.goal(row.title("beside the tools"), quantity, Against::Kafka, AtMost(0.5));
+            report.goal(row.title(BESIDE), quantity, Against::Kafka, AtMost(0.5));
         }
         for chore in &tools::CHORES {
             report.goal(row.title("idle"), chore.quantity, Against::Side(BASELINE), AtMost(1.5));
@@ -159,7 +169,7 @@ fn measure(
     for figures in subject.time_tools()? {
         report.add(row.title("idle"), side, &figures);
     }
-    let mut cases = [("alone", run.seconds / 2.0, None), ("beside the tools", run.seconds, Some(1.0))]
+    let mut cases = [(ALONE, run.seconds / 2.0, None), (BESIDE, run.seconds, Some(1.0))]
         .map(|case| (case, Outcome::default()));
     for _ in 0..run.rounds {
         for ((case, seconds, haste), all) in &mut cases {

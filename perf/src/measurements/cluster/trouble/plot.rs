@@ -1,4 +1,4 @@
-//! The manual's plot: latency over time with a panel for each event, as one SVG without fonts or scripts.
+//! The summary's plot: latency over time with a panel for each event, as one SVG without fonts or scripts.
 
 use std::fmt::{self, Write};
 

@@ -1,4 +1,4 @@
-//! The saved results, their goals, and their table in the manual.
+//! The saved results, their goals, and their table in the summary.
 //!
 //! The JSON has a *side* for each event and server: its rounds, and how they were taken. A figure is the
 //! median of the rounds, but one round that was capped, overloaded or had a failed write misses the goal.

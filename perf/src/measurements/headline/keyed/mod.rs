@@ -36,8 +36,8 @@ pub struct Run {
     pub rows: Vec<Row>,
     pub rounds: usize,
     pub seconds: f64,
-    /// The length of a round of [`Row::Keyed`], which the README shows.
-    pub readme_seconds: f64,
+    /// The length of a round of [`Row::Keyed`], which the summary shows.
+    pub summary_seconds: f64,
     pub baseline: Baseline,
     /// Whether the latency rows also run on a Kafka with ZGC.
     pub adds_zgc: bool,
@@ -149,7 +149,7 @@ fn layouts(row: Row) -> Vec<(&'static str, Layout)> {
 
 impl Run {
     fn seconds_of(&self, row: Row) -> f64 {
-        if row == Row::Keyed { self.readme_seconds } else { self.seconds }
+        if row == Row::Keyed { self.summary_seconds } else { self.seconds }
     }
 }
 

@@ -1,9 +1,12 @@
-//! Writes the figures of `docs/start/performance.md` and of the README from the saved results.
+//! Writes the figures of the README, of `docs/start/performance.md` and of the summary of all results. The
+//! first two have one build, and `front` chooses their figures. The summary has the latest take of each line.
 //!
 //! Invariants:
 //! - only the text between a pair of markers is replaced;
-//! - a `--quick` result, a failed row and a row without a fair Kafka reach no page;
-//! - both pages take a figure from one [`Line`], and name the machine and the build of each.
+//! - a `--quick` result reaches no page;
+//! - the summary has no failed row and no row without a fair Kafka, and names each machine and build.
+
+mod front;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,15 +15,16 @@ use std::{fs, io};
 use serde_json::Value;
 
 use super::cluster::network::{ONE_MS, TEN_MS};
-use super::cluster::trouble;
 use super::cluster::trouble::results::duration;
+use super::cluster::{fleet, trouble};
 use super::headline::{Row, keyed, pages};
-use super::lagging;
+use super::{capacity, lagging};
 use crate::rig::pairing::{self, Pair};
 use crate::rig::results::{Results, median, number, sorted};
 use crate::rig::servers::KAFKA_VERSION;
 use crate::rig::table::{Table, cells};
 use crate::rig::{binary, machine};
+use front::Front;
 
 /// A line of a table.
 #[derive(Clone, Copy)]
@@ -46,6 +50,7 @@ enum Source {
 #[derive(Default)]
 struct Saved {
     headline: Results,
+    capacity: capacity::saved::Saved,
     /// By command; `Null` if it has no result.
     reports: BTreeMap<&'static str, Value>,
 }
@@ -61,6 +66,10 @@ const fn line(
 
 use Source::{Headline, Report};
 
+const README: &str = "README.md";
+const MANUAL: &str = "docs/start/performance.md";
+const SUMMARY: &str = "perf/results/README.md";
+
 const NETWORK: &str = "network";
 const ON_XFS: &str = "throughput";
 const CPU: (&str, &str) = ("cpu_percent", " cores");
@@ -70,7 +79,30 @@ const READ: (&str, &str) = ("read_mb_per_s", " MB/s");
 const P50: (&str, &str) = ("p50_ms", " ms");
 const P99: (&str, &str) = ("p99_ms", " ms");
 
-/// The lines of both pages.
+const LARGE: Line = line("One core: produces of 60 KiB", "large produces", Headline(Row::Large), BYTES);
+const SINGLE: Line = line(
+    "One core: small produces, one at a time",
+    "single produces",
+    Report("side-by-side", "single"),
+    ("requests_per_s", "/s"),
+);
+const SMALL_READ_AHEAD: Line = line(
+    "One consumer catches up from a simulated volume of 300 MB/s and 2 ms, with a read-ahead of 128 KiB",
+    "the volume",
+    Report("lagging", lagging::ROWS[0].0),
+    READ,
+);
+const COLD: Line =
+    line("Four consumers catch up from a local disk", "the local disk", Headline(Row::Cold), READ);
+const MEMORY: Line =
+    line("Memory of an empty broker", "memory", Report("side-by-side", "start"), ("resident_mib", " MiB"));
+const START: Line = line(
+    "Time to start an empty broker on one CPU",
+    "the start",
+    Report("side-by-side", "start"),
+    ("first_response_ms", " ms"),
+);
+
 const UNDER_LOAD: [Line; 6] = [
     line(
         "CPU of three brokers, while Java clients write and read 2,000 records a second on 100 partitions",
@@ -91,22 +123,12 @@ const UNDER_LOAD: [Line; 6] = [
         P50,
     ),
     line("p99 latency of those writes", "write latency", Report(NETWORK, ONE_MS.name), P99),
-    line(
-        "One consumer catches up from a simulated volume of 300 MB/s and 2 ms, with a read-ahead of 128 KiB",
-        "the volume",
-        Report("lagging", lagging::ROWS[0].0),
-        READ,
-    ),
+    SMALL_READ_AHEAD,
     line("The same with a read-ahead of 8 MiB", "the volume", Report("lagging", lagging::ROWS[1].0), READ),
 ];
-const README_ONLY: [Line; 4] = [
-    line("Memory of an empty broker", "memory", Report("side-by-side", "start"), ("resident_mib", " MiB")),
-    line(
-        "Time to start an empty broker on one CPU",
-        "the start",
-        Report("side-by-side", "start"),
-        ("first_response_ms", " ms"),
-    ),
+const AT_REST: [Line; 4] = [
+    MEMORY,
+    START,
     line(
         "Time for a test to delete a topic on one broker, create it again, and write and read a record",
         "the test",
@@ -120,7 +142,8 @@ const README_ONLY: [Line; 4] = [
         ("ms", " ms"),
     ),
 ];
-const MANUAL_ONLY: [Line; 8] = [
+/// The summary leaves these out if they have no pair.
+const OPTIONAL: [Line; 9] = [
     line(
         "Median write latency with a round trip of 10 ms",
         "write latency",
@@ -128,7 +151,8 @@ const MANUAL_ONLY: [Line; 8] = [
         P50,
     ),
     line("CPU of three brokers that replicate 16 MB/s", "16 MB/s", Headline(Row::Steady), CPU),
-    line("One core: produces of 60 KiB", "large produces", Headline(Row::Large), BYTES),
+    LARGE,
+    SINGLE,
     line(
         "One core: produces of one small record",
         "small produces",
@@ -143,42 +167,54 @@ const MANUAL_ONLY: [Line; 8] = [
         Headline(Row::Paced),
         P99,
     ),
-    line("Four consumers catch up from a local disk", "the local disk", Headline(Row::Cold), READ),
+    COLD,
 ];
 
-/// Replaces the figures in the pages of a repository.
+/// Replaces the figures in the pages of a repository, and prints why the README lacks a row.
 pub fn publish(repository: &Path) -> io::Result<()> {
-    render(repository)?.into_iter().try_for_each(|(page, text)| fs::write(repository.join(page), text))
+    let saved = Saved::read(&repository.join("perf/results"))?;
+    let write = |(page, text): (&str, String)| fs::write(repository.join(page), text);
+    // The summary is also written between two results of a new build, while the README must wait.
+    write(render_summary(repository, &saved)?)?;
+    let front = Front::new(&saved)?;
+    front.gaps.iter().for_each(|gap| eprintln!("perf: the README lacks a row. {gap}"));
+    render_front(repository, &front)?.into_iter().try_for_each(write)
 }
 
-/// Fails with the reason if the saved result of `perf network` leaves the README without a latency.
+/// Fails with the reason if the saved result of `perf network` leaves the summary without a latency.
 pub fn check_network(repository: &Path) -> io::Result<()> {
     let saved = Saved::read(&repository.join("perf/results"))?;
     let mut lines = UNDER_LOAD.iter().filter(|line| line.is_of_network());
     lines.try_for_each(|line| {
-        let lacks = |why| io::Error::other(format!("the README lacks `{}` at 1 ms: {why}", line.quantity));
+        let lacks = |why| io::Error::other(format!("the summary lacks `{}` at 1 ms: {why}", line.quantity));
         saved.pair(line).map(drop).map_err(lacks)
     })
 }
 
 /// Returns each page with its new text.
-fn render(repository: &Path) -> io::Result<[(&'static str, String); 2]> {
-    let folder = repository.join("perf/results");
-    let saved = Saved::read(&folder)?;
-    let trouble = trouble::results::Results::read(&folder)?;
-    let block = |text: String| format!("\n\n{text}\n");
-    let page = |page: &'static str, parts: &[(&str, String)]| {
-        let replace = |text: String, (name, figures): &(&str, String)| {
-            replace(&text, name, figures)
-                .ok_or_else(|| io::Error::other(format!("{page} lacks the markers of '{name}'")))
-        };
-        io::Result::Ok((page, parts.iter().try_fold(fs::read_to_string(repository.join(page))?, replace)?))
-    };
-    let manual = [("headline", block(saved.manual(&trouble))), ("trouble", block(trouble.manual()))];
+fn render_front(repository: &Path, front: &Front) -> io::Result<[(&'static str, String); 2]> {
     Ok([
-        page("README.md", &[("headline", block(saved.readme()))])?,
-        page("docs/start/performance.md", &manual)?,
+        render(repository, README, &[("headline", front.readme())])?,
+        render(repository, MANUAL, &[("headline", front.manual())])?,
     ])
+}
+
+fn render_summary(repository: &Path, saved: &Saved) -> io::Result<(&'static str, String)> {
+    let trouble = trouble::results::Results::read(&repository.join("perf/results"))?;
+    let events = format!("{}\n{}\n", trouble.manual(), conditions(&Vec::from_iter(trouble.own_sides())));
+    render(repository, SUMMARY, &[("headline", saved.summary()), ("trouble", events)])
+}
+
+fn render(
+    repository: &Path,
+    page: &'static str,
+    parts: &[(&str, String)],
+) -> io::Result<(&'static str, String)> {
+    let replace = |text: String, (name, figures): &(&str, String)| {
+        replace(&text, name, &format!("\n\n{figures}\n"))
+            .ok_or_else(|| io::Error::other(format!("{page} lacks the markers of '{name}'")))
+    };
+    Ok((page, parts.iter().try_fold(fs::read_to_string(repository.join(page))?, replace)?))
 }
 
 impl Saved {
@@ -186,37 +222,38 @@ impl Saved {
         let keyed = Results::read_or_default(&folder.join("keyed.json"))?;
         let headline = Results::read(&folder.join("headline.json"))?.with_keyed(&keyed);
         let mut reports = BTreeMap::new();
-        for line in UNDER_LOAD.iter().chain(&README_ONLY).chain(&MANUAL_ONLY) {
-            let Report(command, _) = line.source else { continue };
+        let commands = lines().filter_map(|line| match line.source {
+            Report(command, _) => Some(command),
+            Headline(_) => None,
+        });
+        for command in commands.chain([fleet::COMMAND]) {
             let file = folder.join(format!("{command}.json"));
             let json = if file.exists() { serde_json::from_slice(&fs::read(file)?)? } else { Value::Null };
             reports.insert(command, json);
         }
-        let quick =
-            reports.iter().chain([(&"headline", &headline.0)]).find(|(_, json)| json["quick"] == true);
-        if let Some((command, _)) = quick {
+        let capacity = capacity::saved::Saved::read(folder)?;
+        let results = reports.iter().chain([(&"headline", &headline.0)]);
+        let quick = results.filter(|(_, json)| json["quick"] == true).map(|(command, _)| *command).min();
+        if let Some(command) = quick.or(capacity.is_quick.then_some("capacity")) {
             return Err(io::Error::other(format!(
                 "the figures of a --quick run are not published: {command}"
             )));
         }
-        Ok(Self { headline, reports })
+        Ok(Self { headline, capacity, reports })
     }
 
-    /// A line that has no pair reads "not measured", except that those across a network are left out.
-    fn readme(&self) -> String {
-        let lines = UNDER_LOAD.iter().chain(&README_ONLY).map(|line| (line, self.pair(line).ok()));
-        let lines: Vec<_> = lines.filter(|(line, pair)| pair.is_some() || !line.is_of_network()).collect();
-        let jvm = "Kafka has its default garbage collector, G1, unless the row says ZGC.";
-        format!("{}\n{} {jvm}\n", table(&lines, "perf/results"), conditions(&origins(&lines)))
+    /// `Null` if the command has no result.
+    fn report(&self, command: &str) -> &Value {
+        self.reports.get(command).unwrap_or(&Value::Null)
     }
 
-    /// A line that has no pair is left out.
-    fn manual(&self, trouble: &trouble::results::Results) -> String {
-        let lines = UNDER_LOAD.iter().chain(&MANUAL_ONLY).map(|line| (line, self.pair(line).ok()));
-        let lines: Vec<_> = lines.filter(|(_, pair)| pair.is_some()).collect();
-        let mut origins = origins(&lines);
-        origins.extend(trouble.own_sides());
-        format!("{}\n{}\n", table(&lines, "../../perf/results"), conditions(&origins))
+    /// A line that has no pair reads "not measured", unless it is optional or across a network.
+    fn summary(&self) -> String {
+        let required = UNDER_LOAD.iter().chain(&AT_REST).map(|line| (line, self.pair(line).ok()));
+        let required = required.filter(|(line, pair)| pair.is_some() || !line.is_of_network());
+        let optional = OPTIONAL.iter().filter_map(|line| Some((line, Some(self.pair(line).ok()?))));
+        let lines: Vec<_> = required.chain(optional).collect();
+        format!("{}\n{}\n", table(&lines), conditions(&origins(&lines)))
     }
 
     /// The line's figures, or why no page may show them.
@@ -227,18 +264,9 @@ impl Saved {
             }
             Report(command, row) => (command, row),
         };
-        let json = self.reports.get(command).unwrap_or(&Value::Null);
+        let json = self.report(command);
         pairing::check_report(command, json, row, line.quantity)?;
-        let results = Results(json["result"].clone());
-        let series = ["corelog", "kafka"]
-            .map(|side| sorted(results.values(row, &format!("{side}.{}", line.quantity))));
-        Ok(Pair {
-            figures: series.each_ref().map(|values| median(values).expect("a fair pair has rounds")),
-            is_of_zgc: false,
-            rounds: series[0].len().min(series[1].len()),
-            seconds: results.row(row)["seconds"].as_f64(),
-            origin: json.clone(),
-        })
+        Ok(report_pair(json, row, line.quantity).expect("a fair pair has rounds"))
     }
 }
 
@@ -257,8 +285,25 @@ impl Line {
     }
 }
 
-/// `folder` leads from the page to the results.
-fn table(lines: &[(&Line, Option<Pair>)], folder: &str) -> String {
+fn lines() -> impl Iterator<Item = &'static Line> {
+    UNDER_LOAD.iter().chain(&AT_REST).chain(&OPTIONAL)
+}
+
+/// The medians of both brokers in a saved report, whether they are fair or not.
+fn report_pair(json: &Value, row: &str, quantity: &str) -> Option<Pair> {
+    let results = Results(json["result"].clone());
+    let [corelog, kafka] =
+        ["corelog", "kafka"].map(|side| sorted(results.values(row, &format!("{side}.{quantity}"))));
+    Some(Pair {
+        figures: [median(&corelog)?, median(&kafka)?],
+        is_of_zgc: false,
+        rounds: corelog.len().min(kafka.len()),
+        seconds: results.row(row)["seconds"].as_f64(),
+        origin: json.clone(),
+    })
+}
+
+fn table(lines: &[(&Line, Option<Pair>)]) -> String {
     let mut out = String::new();
     let mut table = Table::begin(&mut out, cells!["", "Corelog", format!("Kafka {KAFKA_VERSION}"), "Rounds"]);
     for (line, pair) in lines {
@@ -270,7 +315,7 @@ fn table(lines: &[(&Line, Option<Pair>)], folder: &str) -> String {
         let [corelog, kafka] = pair.figures.map(|figure| show(figure, line.unit));
         let collector = if pair.is_of_zgc { " (ZGC)" } else { "" };
         let length = pair.seconds.map_or_default(|seconds| format!(" × {} s", number(seconds)));
-        let rounds = format!("[{}{length}]({folder}/{})", pair.rounds, line.page());
+        let rounds = format!("[{}{length}]({})", pair.rounds, line.page());
         table.push(cells![label, corelog, kafka + collector, rounds]);
     }
     out
@@ -368,7 +413,9 @@ mod tests {
 
     #[test]
     fn pages_match_the_saved_results() {
-        for (page, text) in render(repository()).unwrap() {
+        let saved = Saved::read(&repository().join("perf/results")).unwrap();
+        let front = render_front(repository(), &Front::new(&saved).unwrap()).unwrap();
+        for (page, text) in front.into_iter().chain([render_summary(repository(), &saved).unwrap()]) {
             if std::env::var_os("UPDATE_EXPECT").is_some() {
                 fs::write(repository().join(page), &text).unwrap();
             }
@@ -381,8 +428,7 @@ mod tests {
 
     #[test]
     fn readme_has_no_footnote_commit_or_word_of_the_rig() {
-        let [(_, readme), _] = render(repository()).unwrap();
-        let readme = readme + &with_network(&[]).readme();
+        let readme = fs::read_to_string(repository().join(README)).unwrap();
         for word in ["†", "‡", HOSTS_MARK, "probe", "flood", "Keyed", "Times better"] {
             assert!(!readme.contains(word), "{word}");
         }
@@ -391,23 +437,23 @@ mod tests {
     }
 
     #[test]
-    fn readme_names_the_build_of_each_line() {
+    fn summary_names_the_build_of_each_line() {
         let mut start = report("start", &[("resident_mib", 10.0)], &[("resident_mib", 300.0)]);
         start["is_development"] = json!(false);
         let mut crash = report("kill -9 of a broker", &[("ms", 20.0)], &[("ms", 9000.0)]);
-        let mut readme = |change: fn(&mut Value)| {
+        let mut summary = |change: fn(&mut Value)| {
             change(&mut crash);
             let reports = [("side-by-side", start.clone()), ("failover", crash.clone())].into();
-            Saved { reports, ..Saved::default() }.readme()
+            Saved { reports, ..Saved::default() }.summary()
         };
-        let text = readme(|_| {});
+        let text = summary(|_| {});
         for expected in [
             "with 4 CPUs (X), Linux 6.1 and xfs.",
             "of the packaged Corelog 1.2.3; for the crash, an unreleased development build, which still prints version 1.2.3.",
         ] {
             assert!(text.contains(expected), "{expected}\n\n{text}");
         }
-        let text = readme(|crash| {
+        let text = summary(|crash| {
             *crash =
                 json!({ "note": "Binary: `corelog 1.1.0 (Apache Kafka 4.4.0)`.", "result": crash["result"] });
         });
@@ -421,25 +467,22 @@ mod tests {
         {
             let mut start = report("start", &[("resident_mib", 10.0)], &[("resident_mib", 300.0)]);
             start["failures"] = failures;
-            let text = Saved { reports: [("side-by-side", start)].into(), ..Saved::default() }.readme();
+            let text = Saved { reports: [("side-by-side", start)].into(), ..Saved::default() }.summary();
             assert!(text.contains(&format!("Memory of an empty broker {expected}")), "{text}");
         }
     }
 
     #[test]
-    fn latency_is_on_both_pages_only_against_a_warmed_kafka_with_cpu_to_spare() {
-        let pages = |kafka: &[(&str, f64)]| {
-            let saved = with_network(kafka);
-            [saved.readme(), saved.manual(&trouble::results::Results::default())]
-        };
-        for page in pages(&[("compiler_percent", 1.0), ("used_percent", 60.0), ("held_percent", 100.0)]) {
-            for expected in [
-                "of 1,000 `acks=all` writes a second to one partition",
-                "| 1.25 ms | 2.5 ms | [3 × 30 s](",
-                "| 1.5 ms | 6 ms |",
-            ] {
-                assert!(page.contains(expected), "{expected}\n\n{page}");
-            }
+    fn latency_is_shown_only_against_a_warmed_kafka_with_cpu_to_spare() {
+        let page =
+            with_network(&[("compiler_percent", 1.0), ("used_percent", 60.0), ("held_percent", 100.0)])
+                .summary();
+        for expected in [
+            "of 1,000 `acks=all` writes a second to one partition",
+            "| 1.25 ms | 2.5 ms | [3 × 30 s](",
+            "| 1.5 ms | 6 ms |",
+        ] {
+            assert!(page.contains(expected), "{expected}\n\n{page}");
         }
         for unfair in [
             ("compiler_percent", 9.0),
@@ -447,9 +490,8 @@ mod tests {
             ("held_percent", 90.0),
             ("foreign_percent", 11.0),
         ] {
-            for page in pages(&[unfair]) {
-                assert!(!page.contains("network.md") && !page.contains("write latency"), "{page}");
-            }
+            let page = with_network(&[unfair]).summary();
+            assert!(!page.contains("network.md") && !page.contains("write latency"), "{page}");
         }
     }
 
@@ -459,14 +501,15 @@ mod tests {
             let mut saved = with_network(&[]);
             let row = &mut saved.reports.get_mut(NETWORK).unwrap()["result"]["rows"][ONE_MS.name];
             row["series"]["corelog.foreign_percent"] = json!([foreign]);
-            assert_eq!(saved.readme().contains("network.md"), is_shown);
+            assert_eq!(saved.summary().contains("network.md"), is_shown);
         }
     }
 
     #[test]
     fn release_figures_retakes_every_line_on_both_brokers() {
         let script = fs::read_to_string(repository().join("perf/release-figures")).unwrap();
-        for Line { label, source, .. } in UNDER_LOAD.iter().chain(&README_ONLY).chain(&MANUAL_ONLY) {
+        assert!(script.contains("\nmeasure capacity --fresh\nmeasure fleet\n"));
+        for Line { label, source, .. } in lines() {
             let command = match source {
                 Headline(row) if ROWS.contains(row) => "run headline".to_owned(),
                 Headline(_) => "run keyed".to_owned(),
@@ -495,16 +538,17 @@ mod tests {
 
     #[test]
     fn quick_figures_are_not_published() {
+        const COMMANDS: [&str; 4] = ["headline", "network", "capacity", "fleet"];
         let dir = std::env::temp_dir().join(format!("perf-manual-{}", std::process::id()));
         fs::create_dir_all(dir.join("perf/results")).unwrap();
         let error = |quick: &str| {
-            for name in ["headline", "network"] {
-                let json = json!({ "quick": name == quick, "rows": {} });
+            for name in COMMANDS {
+                let json = json!({ "quick": name == quick, "rows": {}, "searches": [] });
                 fs::write(dir.join(format!("perf/results/{name}.json")), json.to_string()).unwrap();
             }
             publish(&dir).unwrap_err().to_string()
         };
-        for name in ["headline", "network"] {
+        for name in COMMANDS {
             assert_eq!(error(name), format!("the figures of a --quick run are not published: {name}"));
         }
         fs::remove_dir_all(dir).unwrap();
