@@ -119,7 +119,9 @@ impl<'a> Overlay<'a> {
 
     pub fn html(&self) -> String {
         let title = match &self.lines[..] {
-            [Line { label, source: Source::Search(_) }] => format!("Capacity of {label}"),
+            [Line { label, source: Source::Search(curve) }] => {
+                format!("Capacity of {}", quoted(label, curve))
+            }
             _ => "Latency against load".to_owned(),
         };
         page::begin(&title) + &self.body("h2") + "</html>\n"
@@ -150,8 +152,11 @@ impl<'a> Overlay<'a> {
             text,
             "<{heading}>Plots</{heading}>\n<p>Latency is counted from the time at which a record was due."
         );
+        if self.curves().any(|(_, curve)| curve.capacity.records_per_second.is_some()) {
+            text += " A ring marks the capacity.";
+        }
         if self.curves().next().is_some() {
-            text += " A ring marks the capacity. Hollow points are short steps.";
+            text += " Hollow points are short steps.";
         }
         if self.all_runs().next().is_some() {
             text += " A hollow point of a run has too few samples.";
@@ -172,8 +177,8 @@ impl<'a> Overlay<'a> {
             let _ = write!(text, "<{heading}>Runs</{heading}>\n{}", self.runs().html());
         }
         for (label, curve) in self.curves() {
-            let _ =
-                write!(text, "<{heading}>Steps of {}</{heading}>\n{}", escape(label), steps(curve).html());
+            let name = escape(&quoted(label, curve));
+            let _ = write!(text, "<{heading}>Steps of {name}</{heading}>\n{}", steps(curve).html());
         }
         let labels: Vec<&str> = self.lines.iter().map(|line| line.label.as_str()).collect();
         let settings: Vec<Props> = self.lines.iter().map(Line::settings).collect();
@@ -439,6 +444,15 @@ fn steps(curve: &Curve) -> Table {
         ]);
     }
     Table { left: 1, rows }
+}
+
+/// The label for use in a sentence. A default label begins with the workload's name, which can be any word.
+fn quoted(label: &str, curve: &Curve) -> String {
+    let Some(name) = curve.settings.get("workload") else { return label.to_owned() };
+    match label.strip_prefix(&format!("{name} on ")) {
+        Some(cluster) => format!("“{name}” on {cluster}"),
+        None => label.to_owned(),
+    }
 }
 
 fn plot_title(kind: Kind, at: f64) -> String {

@@ -145,6 +145,12 @@ impl Curve {
         };
     }
 
+    /// The long step that has kept the capacity.
+    pub(super) fn confirming_step(&self) -> Option<&Step> {
+        let rate = self.capacity.records_per_second?;
+        self.steps.iter().find(|step| step.rate == rate && step.is_long && step.is_kept == Some(true))
+    }
+
     /// The step that stands for each rate, by rate: a long one before a short one, then one that was kept,
     /// then the last. A short step that was kept is left out if a long one has missed at no higher rate.
     pub(crate) fn points(&self) -> Vec<&Step> {

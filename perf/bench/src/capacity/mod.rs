@@ -29,6 +29,7 @@ use disk::Disk;
 use kafka_client::{calendar, signals};
 use options::Options;
 use search::{Culprit, Ladder, Next};
+use std::cmp::Ordering;
 use std::time::{Duration, Instant};
 
 const SHORT_SECONDS: u64 = 5;
@@ -49,6 +50,8 @@ pub struct Search {
     ladder: Ladder,
     /// What sets the highest rate of the ladder.
     top: Limit,
+    /// Why the first step does not have the workload's rate.
+    start_note: Option<String>,
     disk: Disk,
     /// The workload's warm-up, until a step has run.
     warmup_s: u64,
@@ -105,6 +108,7 @@ impl Search {
             target.delete_delay(disk::DELETE_DELAY),
         );
         let (ladder, top) = plan_rates(workload.rate, options, lengths, &disk)?;
+        let start_note = explain_start(workload.rate, ladder.start_rate(), options, top);
         let described = run::describe(&args, &workload, &target);
         let mut blank = Curve {
             format: curve::FORMAT.into(),
@@ -112,7 +116,7 @@ impl Search {
             budget,
             capacity: Capacity::default(),
             workload_rate: Some(workload.rate).filter(|rate| *rate > 0),
-            warnings: warnings(budget, lengths, described.settings.get("linger.ms")),
+            warnings: Vec::from_iter(linger_warning(budget, described.settings.get("linger.ms"))),
             settings: described.settings,
             started_ms: calendar::now() as u64,
             records: described.check,
@@ -129,6 +133,7 @@ impl Search {
             lengths,
             ladder,
             top,
+            start_note,
             disk,
             blank,
             id: target.id,
@@ -156,7 +161,7 @@ impl Search {
             curve.steps.iter_mut().for_each(|step| step.judge(self.blank.budget));
         }
         note(&format!(
-            "Searching for the highest rate of {} with {}, storing at most {:.1} GB",
+            "Searching for the highest rate of \"{}\" with {}, storing at most {:.1} GB",
             self.workload.name,
             curve.budget,
             self.disk.bytes_max as f64 / 1e9
@@ -182,18 +187,24 @@ impl Search {
             let result = self.step(rate, lead_in_s, seconds, &mut curve);
             curve.is_interrupted = signals::is_stopped();
             curve.error = curve.error.or(result.err().filter(|_| !curve.is_interrupted));
-            curve.conclude(Limit::Unfinished, self.workload.size_mean());
+            self.conclude(&mut curve, Limit::Unfinished);
             if curve.exit_code() != 0 {
                 return curve;
             }
             may_go_on = goes_on(&curve);
         };
-        curve.conclude(limit, self.workload.size_mean());
+        self.conclude(&mut curve, limit);
         curve
     }
 
     pub(crate) fn output(&self) -> String {
         self.args.output.clone().unwrap_or_else(|| format!("capacity-{}", self.id))
+    }
+
+    fn conclude(&self, curve: &mut Curve, limit: Limit) {
+        curve.conclude(limit, self.workload.size_mean());
+        curve.warnings.clone_from(&self.blank.warnings);
+        curve.warnings.extend(flusher_warning(curve, self.lengths));
     }
 
     /// The seconds of a step's warm-up, and its measured seconds.
@@ -211,6 +222,9 @@ impl Search {
             curve.steps.len() + 1,
             count(rate)
         ));
+        if let Some(reason) = self.start_note.as_ref().filter(|_| curve.steps.is_empty()) {
+            note(&format!("  {reason}"));
+        }
         let workload = self.workload_at(rate, lead_in_s, seconds)?;
         let mut watch = Watch::new(budget, seconds, samples_due(&workload, budget)?);
         let mut run = self.load(&workload, &mut |tally| watch.on_second(tally))?;
@@ -432,21 +446,35 @@ fn plan_rates(own: u64, options: &Options, lengths: Lengths, disk: &Disk) -> Res
     Ok((Ladder::new(min, own.max(sampled), fitting.min(allowed)), top))
 }
 
-fn warnings(budget: Budget, lengths: Lengths, linger_ms: Option<&String>) -> Vec<String> {
-    let mut warnings = Vec::new();
-    if lengths.long_s + lengths.lead_in_s(lengths.long_s) < FLUSHER_SECONDS {
-        warnings.push(format!(
-            "A long step of {} s ends before Linux writes its records to the disk, so the capacity may be too high.",
-            lengths.long_s
-        ));
-    }
-    if let Some(linger_ms) = linger_ms.filter(|ms| ms.parse().is_ok_and(|ms: f64| 2.0 * ms >= budget.ms)) {
-        warnings.push(format!(
-            "Producers wait up to {linger_ms} ms (linger.ms), which counts against the budget of {} ms.",
-            budget.ms
-        ));
-    }
-    warnings
+/// Says why the search starts at `start` and not at the workload's `own` rate, if that has one.
+fn explain_start(own: u64, start: u64, options: &Options, top: Limit) -> Option<String> {
+    let reason = match start.cmp(&own) {
+        _ if own == 0 => return None,
+        Ordering::Equal => return None,
+        Ordering::Greater if options.rate_min == Some(start) => "that is below --min-rate",
+        Ordering::Greater => "a long step would have too few samples for the percentile",
+        Ordering::Less if top == Limit::MaxDisk => "a long step would need more than --max-disk",
+        Ordering::Less => "that is above --max-rate",
+    };
+    Some(format!("not starting at {} records/s: {reason}", count(own)))
+}
+
+/// A step that is extended for its samples may meet the flusher although `--duration` would not.
+fn flusher_warning(curve: &Curve, lengths: Lengths) -> Option<String> {
+    let seconds = curve.confirming_step()?.seconds.round() as u64;
+    (seconds + lengths.lead_in_s(seconds) < FLUSHER_SECONDS).then(|| {
+        format!(
+            "A long step of {seconds} s ends before Linux writes its records to the disk, so the capacity may be too high."
+        )
+    })
+}
+
+fn linger_warning(budget: Budget, linger_ms: Option<&String>) -> Option<String> {
+    let linger_ms = linger_ms.filter(|ms| ms.parse().is_ok_and(|ms: f64| 2.0 * ms >= budget.ms))?;
+    Some(format!(
+        "Producers wait up to {linger_ms} ms (linger.ms), which counts against the budget of {} ms.",
+        budget.ms
+    ))
 }
 
 fn minutes(key: &str, seconds: u64) -> (String, String) {
@@ -564,6 +592,36 @@ mod tests {
                 outcomes.push(Outcome { rate, is_long, verdict });
             }
         }
+    }
+
+    #[test]
+    fn a_start_at_another_rate_than_the_workloads_has_its_reason() {
+        let explain = |own, rate_min, rate_max| {
+            let mut options = Options::default();
+            options.rate_min = rate_min;
+            options.rate_max = rate_max;
+            let disk = Disk::new(700_000, 1, Duration::ZERO);
+            let (ladder, top) = plan_rates(own, &options, LENGTHS, &disk).unwrap();
+            explain_start(own, ladder.start_rate(), &options, top)
+        };
+        assert_eq!([0, 500].map(|own| explain(own, None, None)), [None, None]);
+        for (note, expected) in [
+            (explain(50, Some(100), None), "too few samples"),
+            (explain(50, Some(500), None), "--min-rate"),
+            (explain(500, None, Some(400)), "--max-rate"),
+            (explain(50_000, None, None), "--max-disk"),
+        ] {
+            assert!(note.as_ref().is_some_and(|note| note.contains(expected)), "{note:?}");
+        }
+    }
+
+    #[test]
+    fn the_warning_about_the_flusher_goes_by_the_step_that_confirmed_the_capacity() {
+        let lengths = Lengths { long_s: 6, ..LENGTHS };
+        let mut curve = curve::tests::sample("a", Limit::Cluster, &[(100, true, 900), (110, true, 50_000)]);
+        assert!(flusher_warning(&curve, lengths).unwrap().starts_with("A long step of 10 s"));
+        curve.steps[0].seconds = 101.0;
+        assert_eq!(flusher_warning(&curve, lengths), None);
     }
 
     #[test]

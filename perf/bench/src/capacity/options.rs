@@ -17,7 +17,8 @@ Options:
   --bootstrap-server LIST       The cluster to load
   --budget pN=TIME              A percentile and its limit in us, ms or s, such as p99.9=10ms
   --latency KIND                What the budget is for: publish or end-to-end. Default: publish
-  --rate N                      The first rate, and the base of the headroom. Default: producerRate
+  --rate N                      The base of the headroom, and the first rate. The search starts higher if a long
+                                step would have too few samples there. Default: producerRate
   --min-rate N                  The lowest rate to try. Default: what gives a long step enough samples
   --max-rate N                  The highest rate to try
   --duration TIME               The length of a long step. Default: 60s

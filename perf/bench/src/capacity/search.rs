@@ -73,6 +73,10 @@ impl Ladder {
         Self { start: rates.partition_point(|rate| *rate < start), rates }
     }
 
+    pub fn start_rate(&self) -> u64 {
+        self.rates[self.start]
+    }
+
     pub fn next(&self, outcomes: &[Outcome]) -> Next {
         let top = self.rates.len() - 1;
         let step = |rung: usize, is_long| Next::Step { rate: self.rates[rung], is_long };

@@ -71,8 +71,22 @@ fn capacity_exits_with_4_if_no_rate_keeps_the_budget() {
     let result = search.ends_with(4);
     assert!(result["capacity"]["records_per_second"].is_null() && result["capacity"]["missed_at"] == 50);
     assert!(search.read("log").contains("No rate keeps publish p50 within 0.001 ms"));
-    assert!(search.read("run.html").contains("No rate keeps"));
+    let page = search.read("run.html");
+    assert!(page.contains("No rate keeps") && page.contains("<h1>Capacity of “smoke” on "), "{page}");
+    assert!(!page.contains("A ring marks") && !page.contains("before Linux writes"), "{page}");
     wait_until_no_topic_is_left(&node);
+}
+
+#[test]
+fn capacity_says_why_it_starts_above_the_rate_and_how_long_its_confirming_step_was() {
+    let node = Node::up("bench", &FEW_PARTITIONS);
+    // A p99 needs 1,010 records, which take 3 s at this rate.
+    let mut search = start(&node, "--budget p99=60s --max-rate 400");
+    assert_eq!(steps(&search.ends_with(0)), json!([[400, true, true]]));
+    let log = search.read("log");
+    assert!(log.contains("not starting at 100 records/s: a long step would have too few samples"), "{log}");
+    assert!(log.contains("A long step of 3 s ends before Linux writes"), "{log}");
+    assert!(search.read("run.html").contains("A ring marks the capacity"));
 }
 
 #[test]
