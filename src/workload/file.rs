@@ -184,6 +184,7 @@ impl<'a> Kind<'a> {
             (size / PRODUCER_BYTES_PER_SECOND).max(1.0 / PRODUCER_RECORDS_PER_SECOND) * rate / topics as f64;
         let members = self.members(partitions).min(members_max);
         let ratio = self.mean(|topic| Some(topic.records.compression?.1));
+        lines.extend(self.added_groups_comment());
         lines.extend([
             format!("subscriptionsPerTopic: {}", self.groups()),
             format!("consumerPerSubscription: {members}"),
@@ -195,6 +196,19 @@ impl<'a> Kind<'a> {
             lines.extend(["clientConfig:".into(), format!("  compression.type: {codec}")]);
         }
         lines
+    }
+
+    /// Every topic in the file has a group, since only a consumer can find a lost record.
+    fn added_groups_comment(&self) -> Option<String> {
+        match self.topics.iter().filter(|topic| topic.groups.is_none()).count() {
+            0 => None,
+            count if count == self.topics.len() => {
+                Some("# No consumer group was seen. One is added, to check for lost records.".into())
+            }
+            count => Some(format!(
+                "# No consumer group was seen on {count} of these topics, but all get the same."
+            )),
+        }
     }
 
     /// All partitions of the kind are ranked by their rate, and each of `partitions` stands for an equal
@@ -358,6 +372,7 @@ mod tests {
             };
             let topics = (0..count).map(topic).collect();
             let text = to_yaml(&Traffic { times: vec![0.0, 1.0], topics, ..Traffic::default() });
+            assert!(!text.contains("No consumer group"), "{text}");
             for (key, expected) in [("subscriptionsPerTopic", groups), ("consumerPerSubscription", members)] {
                 let mut values: Vec<f64> = text.lines().filter_map(|line| value(line, key)).collect();
                 values.dedup();

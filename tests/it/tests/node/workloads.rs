@@ -132,6 +132,7 @@ fn an_observed_workload_has_compressed_transactions_without_their_markers() {
     let (_, workload) = observe(&node, 10);
     assert_near(number(&workload, "producerRate"), 12.0, &workload);
     assert_eq!(number(&workload, "messageSize"), 2000.0);
+    assert!(workload.contains("# No consumer group was seen. One is added"), "{workload}");
     // The values are random capital letters.
     assert_near(number(&workload, "randomBytesRatio"), 0.61, &workload);
     assert!(
