@@ -111,7 +111,8 @@ function withinBudget({ budgetMs, count: total, lateCount, missingBrokers }) {
   // It is rounded down, so that a late Produce never shows as 100%.
   const share = total === 0 ? UNKNOWN : `${Math.floor(((total - lateCount) * 100_000) / total) / 1000}%`;
   const missing = missingBrokers.length > 0 && `without ${missingBrokers.length > 1 ? "brokers" : "broker"} ${missingBrokers.join(", ")}`;
-  const title = `${count(lateCount)} of ${plural(total, "Produce")} in the last 10 minutes took longer${missing ? `, ${missing}` : ""}.`;
+  const late = `${count(lateCount)} of ${plural(total, "Produce")} in the last 10 minutes took longer${missing ? `, ${missing}` : ""}.`;
+  const title = `${late} Each Produce counts against the threshold of its own time, also after corelog.slow.request.ms has changed.`;
   const label = `Produces within ${budgetMs === null ? "budget" : `${budgetMs} ms`}${missing ? " (partial)" : ""}`;
   return [label, div({ title }, share), lateCount > total * LATE_SHARE_MAX && "warning"];
 }
