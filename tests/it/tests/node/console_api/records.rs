@@ -13,6 +13,7 @@ use protocol::compress::{Codec, Compression};
 use protocol::records::{BatchBuilder, Header};
 use protocol::{Offset, ProducerEpoch, ProducerId, Timestamp};
 use serde_json::{Value, json};
+use std::time::UNIX_EPOCH;
 
 /// The entries of all pages.
 fn read(api: &Api, query: &[(&str, &str)]) -> Value {
@@ -255,7 +256,7 @@ pub fn transact(connection: &mut Connection, id: &str, commit: Option<bool>) {
         let response = connection.call_highest(&request).unwrap();
         (response.error_code == 0).then_some((response.producer_id, response.producer_epoch))
     });
-    write(connection, id, (producer_id, producer_epoch), 0, 12);
+    write(connection, id, (producer_id, producer_epoch), 0, 12, LONG_AGO);
     if let Some(committed) = commit {
         let end = connection.list_offset("t", 0, Timestamp(-1)).unwrap().0;
         let request = EndTxnRequest { transactional_id: id.into(), producer_id, producer_epoch, committed };
@@ -266,19 +267,22 @@ pub fn transact(connection: &mut Connection, id: &str, commit: Option<bool>) {
     }
 }
 
-/// The record has an old timestamp, so only the coordinator's state distinguishes an open transaction from a
-/// hanging transaction.
+/// With this timestamp, only the coordinator's state distinguishes an open transaction from a hanging
+/// transaction.
+const LONG_AGO: Timestamp = Timestamp(1_000);
+
 fn write(
     connection: &mut Connection,
     id: &str,
     (producer, epoch): (i64, i16),
     partition: i32,
     version_max: i16,
+    timestamp: Timestamp,
 ) {
     let mut batch = BatchBuilder::new(Offset(0))
         .producer(ProducerId(producer), ProducerEpoch(epoch), 0)
         .transactional(true);
-    batch.append(Timestamp(1_000), None, Some(id.as_bytes()), []);
+    batch.append(timestamp, None, Some(id.as_bytes()), []);
     let options = ProduceOptions { transactional_id: Some(id), version_max, ..Default::default() };
     connection.produce("t", partition, &batch.finish(), &options).unwrap();
 }
@@ -291,7 +295,7 @@ fn transactions_are_shown_as_committed_aborted_open_or_hanging() {
     transact(&mut connection, "kept", Some(true));
     transact(&mut connection, "dropped", Some(false));
     transact(&mut connection, HOSTILE, None);
-    write(&mut connection, "ghost", (i64::MAX - 1, 0), 1, 9);
+    write(&mut connection, "ghost", (i64::MAX - 1, 0), 1, 9, LONG_AGO);
 
     let query = [("topic", "t"), ("partition", "0")];
     let page = api.until("records", &query, |it| it["cursor"].is_null() && it["unstableRecords"] == 1);
@@ -314,4 +318,25 @@ fn transactions_are_shown_as_committed_aborted_open_or_hanging() {
         table(&transactions["hanging"], "topic partition producerId startOffset"),
         ["t 1 9223372036854775806 0"]
     );
+}
+
+/// The overview drops an alert that the search does not confirm, so the search must not wait for the default
+/// timeout of 15 minutes.
+#[test]
+fn a_hanging_transaction_is_found_once_it_alerts_under_a_lowered_transaction_max_timeout() {
+    let (node, api) = start(&[
+        ("transaction.partition.verification.enable", "false"),
+        ("transaction.max.timeout.ms", "10000"),
+    ]);
+    create(&node, "t", 2);
+    let mut connection = connect(&node);
+    let now_ms = UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
+    write(&mut connection, "recent", (7000, 0), 0, 9, Timestamp(now_ms));
+    write(&mut connection, "late", (7001, 0), 1, 9, Timestamp(now_ms - 10_000 - 5 * 60_000 - 1));
+
+    api.until("overview", &[], |it| {
+        table(&it["problems"], "kind").iter().any(|kind| kind == "hanging_transaction")
+    });
+    let transactions = api.until("transactions", &[], |it| it["warnings"] == json!([]));
+    assert_eq!(table(&transactions["hanging"], "topic partition producerId"), ["t 1 7001"]);
 }
