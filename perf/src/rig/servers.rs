@@ -148,7 +148,9 @@ impl Server {
         let properties = plan.dir.join("server.properties");
         fs::write(&properties, properties_text(plan))?;
         if self == Self::Kafka {
-            run(Command::new(&plan.kafka).arg("fetch").arg(KAFKA_VERSION))?;
+            // This downloads Kafka. Unlike `fetch`, it does not retry a class-data archive that has failed,
+            // which takes a minute and a fixed port.
+            run(Command::new(&plan.kafka).arg("classpath").env("KAFKA_VERSION", KAFKA_VERSION))?;
         }
         // A restarted server keeps its log directory.
         if !plan.dir.join("data/meta.properties").exists()
