@@ -117,6 +117,8 @@ pub(super) fn populate(cluster: &Cluster, sizes: Sizes) -> io::Result<(Topic, Fa
     let id = create_logs(connection, &Topics::one("small", 6), &replicas, "delete")?;
     for topics in sizes.local().chunks(LOCAL_TOPICS_PER_REQUEST) {
         create_logs(connection, &topics, &replicas, "delete")?;
+        // This waits for the followers, which would leave the ISR if they fell behind with each chunk.
+        write_one_record_each(connection, &topics)?;
     }
     let fake = FakeBroker::start(FAKE_BROKER, cluster.controllers())?;
     for all in [sizes.remote(), sizes.subscribed()] {
@@ -125,9 +127,6 @@ pub(super) fn populate(cluster: &Cluster, sizes: Sizes) -> io::Result<(Topic, Fa
         }
     }
     create_acls(connection, sizes)?;
-    for topics in sizes.local().chunks(LOCAL_TOPICS_PER_REQUEST) {
-        write_one_record_each(connection, &topics)?;
-    }
     form_group(connection, sizes)?;
     Ok((Topic { id, name: "small".to_owned(), partitions: 6 }, fake))
 }
