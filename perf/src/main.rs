@@ -477,8 +477,17 @@ fn fleet(options: &Options<'_>) -> io::Result<()> {
         before: options.path("--baseline")?,
     };
     let is_partial = ["--only", "--servers", "--topics"].iter().any(|option| options.has(option));
-    let is_trial = is_quick || is_partial || run.rounds < rig::pairing::ROUNDS_MIN;
-    options.conclude_as(&run.setup, fleet::compare(&run), is_trial)
+    let mut failed = Vec::new();
+    let report = fleet::compare(&run).map(|(report, subjects)| {
+        failed = subjects;
+        report
+    });
+    let is_trial = is_quick || is_partial || run.rounds < rig::pairing::ROUNDS_MIN || !failed.is_empty();
+    options.conclude_as(&run.setup, report, is_trial)?;
+    if !failed.is_empty() {
+        return Err(io::Error::other(format!("some subjects failed: {}", failed.join("; "))));
+    }
+    Ok(())
 }
 
 fn many(options: &Options<'_>) -> io::Result<()> {

@@ -3,7 +3,8 @@
 //!
 //! Invariants:
 //! - the result is saved after each step, and a later run continues from it, with the same binary;
-//! - in one run, a subject is started and warmed once, whatever its budgets.
+//! - in one run, a subject is started and warmed once, whatever its budgets;
+//! - a subject that fails does not keep the others from being measured.
 
 mod flusher;
 pub(crate) mod saved;
@@ -103,6 +104,7 @@ pub fn measure(run: &Run) -> io::Result<Vec<String>> {
     saved.is_quick = run.is_quick || (saved.is_quick && !saved.searches.is_empty());
     fs::create_dir_all(&run.setup.dir)?;
     signals::watch();
+    let mut failures = Vec::new();
     for &nodes in &run.sizes {
         for &subject in &run.subjects {
             if next_budget(&saved, subject, nodes).is_some() {
@@ -111,12 +113,24 @@ pub fn measure(run: &Run) -> io::Result<Vec<String>> {
                     saved.note.clone_from(&run.setup.note);
                 }
                 println!("{}, nodes: {nodes}", subject.label());
-                run.start_and_search(subject, nodes, &mut saved)?;
+                match run.start_and_search(subject, nodes, &mut saved) {
+                    Err(error) if !signals::is_stopped() => {
+                        println!("FAILED: {error}");
+                        failures.push(format!("--only {} --nodes {nodes}", subject.name()));
+                    }
+                    result => result?,
+                }
+                // The folder does not exist if the start has failed early.
+                let _ = fs::remove_dir_all(run.dir_of(subject, nodes));
             }
         }
     }
     saved.write(&run.folder)?;
-    Ok(saved.verdicts())
+    if failures.is_empty() {
+        return Ok(saved.verdicts());
+    }
+    println!("\n{}", saved.verdicts().join("\n"));
+    Err(io::Error::other(format!("some searches failed; continue them with\n  {}", failures.join("\n  "))))
 }
 
 /// The first budget whose search is needed and not finished.
@@ -134,8 +148,12 @@ fn compiler_percent(warm_up: Option<WarmUp>, earlier: Option<f64>) -> Option<f64
 }
 
 impl Run {
+    fn dir_of(&self, subject: Subject, nodes: usize) -> PathBuf {
+        self.setup.dir.join(format!("{}-{nodes}", subject.name()))
+    }
+
     fn start_and_search(&self, subject: Subject, nodes: usize, saved: &mut Saved) -> io::Result<()> {
-        let dir = self.setup.dir.join(format!("{}-{nodes}", subject.name()));
+        let dir = self.dir_of(subject, nodes);
         let setup = Setup { dir: dir.clone(), has_zgc: subject == Subject::KafkaZgc, ..self.setup.clone() };
         let server = if subject == Subject::Corelog { Server::Corelog } else { Server::Kafka };
         let tuning = if nodes == 1 { baseline::ONE_CORE } else { baseline::ALL_CORES };
@@ -147,7 +165,7 @@ impl Run {
             baseline.tune(plan);
             plan.set(SETTINGS);
         };
-        let _flusher = flusher::is_needed().then(|| Flusher::start(dir.clone()));
+        let _flusher = flusher::is_needed().then(|| Flusher::start(dir));
         if nodes == 1 {
             let mut plan = setup.plan(server.name(), Some(SERVER_CPU))?;
             configure(&mut plan);
@@ -155,13 +173,12 @@ impl Run {
             let own = Cpus::current()?;
             Cpus::one(GENERATOR_CPU).enter()?;
             let result = self.warm_and_search(subject, &[&node], baseline, saved);
-            result.and(own.enter()).and(node.kill())?;
+            result.and(own.enter()).and(node.kill())
         } else {
             let cluster = Cluster::start_with(&setup, server, configure)?;
             cluster.wait_for_brokers()?;
-            self.warm_and_search(subject, &cluster.running().collect::<Vec<_>>(), baseline, saved)?;
+            self.warm_and_search(subject, &cluster.running().collect::<Vec<_>>(), baseline, saved)
         }
-        fs::remove_dir_all(dir)
     }
 
     fn warm_and_search(

@@ -103,7 +103,8 @@ impl Row {
     }
 }
 
-pub fn compare(run: &Run) -> io::Result<Report> {
+/// Returns the report, and the subjects that failed. The others are measured all the same.
+pub fn compare(run: &Run) -> io::Result<(Report, Vec<String>)> {
     let method = format!(
         "A producer sends {RATE} records of 100 bytes a second on six connections, with `acks=all`; latency counts from \
          when a record was due. {} With three replicas, two more nodes follow all partitions of the first, and the \
@@ -122,6 +123,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     }
     bench::raise_open_files_limit();
     let before = run.before.clone().map(|corelog| Setup { corelog, ..run.setup.clone() });
+    let mut failed = Vec::new();
     for &row in &run.rows {
         for quantity in ["p999_ms", P999_OF_ALL] {
             report.goal(row.title(BESIDE), quantity, Against::Kafka, AtMost(0.5));
@@ -133,11 +135,18 @@ pub fn compare(run: &Run) -> io::Result<Report> {
         for (side, server, setup) in own.chain(before.iter().map(|setup| (BASELINE, Server::Corelog, setup)))
         {
             let setup = Setup { dir: setup.dir.join(format!("{}-{side}", row.name())), ..setup.clone() };
-            measure(run, &setup, server, (row, side), &mut report)?;
+            std::fs::create_dir_all(&setup.dir)?;
+            if let Err(error) = measure(run, &setup, server, (row, side), &mut report) {
+                let subject = row.title(side);
+                println!("FAILED: {subject}: {error}");
+                let cause = error.to_string();
+                report.note(format!("Incomplete: {subject}: {}", cause.lines().next().unwrap_or_default()));
+                failed.push(subject);
+            }
             std::fs::remove_dir_all(&setup.dir)?;
         }
     }
-    Ok(report)
+    Ok((report, failed))
 }
 
 fn measure(
