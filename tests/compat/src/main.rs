@@ -10,7 +10,8 @@
 //!                   `jmx agents` only compares the agents' ports with the real agents
 //!   compat quotas   a quota of 1 MB/s on four shards and on Apache Kafka at the same time
 //!   compat bench    `corelog bench` on Apache Kafka; with `--full` against Kafka's producer perf tool
-//!   compat bench capacity   the capacity search against a quota
+//!   compat bench capacity   the capacity search against a `quota`, and its `latency` against Kafka's
+//!                   producer perf tool
 //!   compat smoke    kcat and every client library, each step of their smoke programs; `smoke scram` and
 //!                   `smoke mtls` over TLS
 //!   compat suites   the test suites of franz-go, librdkafka and sarama on clusters; `suites kafka` on Kafka
@@ -129,7 +130,7 @@ fn main() -> ExitCode {
         ["exchange"] => exchange::run(false) + tiered::run(&["handover"], false),
         ["exchange", "turns"] | ["books"] => exchange::run(true),
         ["bench"] => bench::run(is_full),
-        ["bench", "capacity"] => bench_capacity::run(),
+        ["bench", "capacity", only @ ..] => bench_capacity::run(only),
         ["past", only @ ..] => rounds::past::run(only),
         ["rounds", only @ ..] => rounds::run(only, is_full),
         ["kafka-tests", only @ ..] => kafka_tests::run(only),
