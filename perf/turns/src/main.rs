@@ -23,9 +23,9 @@ use crate::host::Host;
 use crate::meter::Meter;
 
 const USAGE: &str = "\
-Usage: turns [WORD]            print and check the longest turn of each scenario whose name has the word
-       turns --profile [WORD]  print the functions of those turns in the large cluster
-       turns --dry-run         run the scenarios without callgrind";
+Usage: turns [WORD,...]            print and check the longest turn of each scenario whose name has a word
+       turns --profile [WORD,...]  print the functions of those turns in the large cluster
+       turns --dry-run             run the scenarios without callgrind";
 
 /// The files in a run's directory.
 const PROFILE: &str = "profile";
@@ -86,10 +86,10 @@ fn check(filter: &str) -> bool {
     if filter.is_empty() {
         coverage::exemptions().iter().for_each(|line| println!("{line}"));
     }
-    if large.is_empty() {
-        failures.push(format!("No scenario has `{filter}` in its name."));
+    for word in filter.split(',').filter(|word| large.iter().all(|(name, _)| !name.contains(word))) {
+        failures.push(format!("No scenario has `{word}` in its name."));
     }
-    for (name, _) in limit::OVER_THE_LIMIT.iter().filter(|(name, _)| name.contains(filter)) {
+    for (name, _) in limit::OVER_THE_LIMIT.iter().filter(|(name, _)| meter::matches(filter, name)) {
         if large.iter().all(|(other, _)| other != name) {
             failures.push(format!("OVER_THE_LIMIT lists {name}, which is no scenario."));
         }

@@ -19,7 +19,7 @@ const PROFILE_FUNCTIONS_COUNT: usize = 24;
 pub struct Meter {
     /// `None` without callgrind.
     counter: Option<Counter>,
-    /// Only the scenarios whose names contain it are counted. All run, since each builds on those before it.
+    /// Only the scenarios that it matches are counted. All run, since each builds on those before it.
     filter: String,
     is_profiling: bool,
     current: Option<Measurement>,
@@ -53,7 +53,7 @@ impl Meter {
 
     pub fn begin(&mut self, name: &'static str) {
         assert!(self.measurements.iter().all(|other| other.name != name), "two scenarios are named {name}");
-        let is_counted = name.contains(&self.filter);
+        let is_counted = matches(&self.filter, name);
         self.current = Some(Measurement { name, is_counted, ..Measurement::default() });
         if is_counted && let Some(counter) = &mut self.counter {
             self.uncounted_turns_count = 0;
@@ -118,6 +118,11 @@ impl Meter {
             current.subjects.extend(coverage::changed_fields(delta));
         }
     }
+}
+
+/// Whether the name contains one of the filter's words, which commas separate.
+pub fn matches(filter: &str, name: &str) -> bool {
+    filter.split(',').any(|word| name.contains(word))
 }
 
 /// The most expensive functions of a profile: their instructions with those of their callees, and without.
