@@ -5,11 +5,9 @@
 //!   and hash at most;
 //! - a credential counts only while its token is in the image.
 
-use std::collections::BTreeMap;
-
 use metadata::delta::Delta;
 use metadata::image::Image;
-use protocol::Timestamp;
+use protocol::{Map, Timestamp};
 use security::sasl::scram::{Credential, Hash};
 
 use super::Node;
@@ -17,9 +15,9 @@ use crate::messages::effect::Effects;
 use crate::messages::ids::ConnId;
 use crate::messages::job::{JobQueue, JobResult, TokenCredential};
 
-/// By token id and hash.
+/// By hash (`index_of`) and token id.
 #[derive(Default)]
-pub struct TokenCredentials(BTreeMap<(String, i8), Entry>);
+pub struct TokenCredentials([Map<String, Entry>; 2]);
 
 enum Entry {
     /// The connections that wait for the job.
@@ -30,7 +28,7 @@ enum Entry {
 impl TokenCredentials {
     #[must_use]
     pub fn get(&self, hash: Hash, id: &str) -> Option<Credential> {
-        match self.0.get(&(id.to_owned(), hash as i8))? {
+        match self.0[index_of(hash)].get(id)? {
             Entry::Ready(credential) => Some(credential.clone()),
             Entry::Deriving(_) => None,
         }
@@ -38,13 +36,20 @@ impl TokenCredentials {
 
     /// Drops the credentials of removed tokens. One that is being derived is dropped when its job ends.
     pub fn publish(&mut self, image: &Image, delta: &Delta) {
-        for id in delta.tokens.iter().filter(|id| !image.tokens.contains_key(*id)) {
-            for key in [Hash::Sha256, Hash::Sha512].map(|hash| (id.clone(), hash as i8)) {
-                if let Some(Entry::Ready(_)) = self.0.get(&key) {
-                    self.0.remove(&key);
+        for entries in &mut self.0 {
+            for id in &delta.tokens {
+                if matches!(entries.get(id), Some(Entry::Ready(_))) && !image.tokens.contains_key(id) {
+                    entries.remove(id);
                 }
             }
         }
+    }
+}
+
+fn index_of(hash: Hash) -> usize {
+    match hash {
+        Hash::Sha256 => 0,
+        Hash::Sha512 => 1,
     }
 }
 
@@ -68,7 +73,7 @@ impl Node {
     pub fn derive_token_credential(&mut self, conn: ConnId, hash: Hash, id: String, effects: &mut Effects) {
         let Some(key) = self.identity.config.token_key.clone() else { return };
         let authentication = &mut self.authentication;
-        let entry = authentication.tokens.0.entry((id.clone(), hash as i8)).or_insert_with(|| {
+        let entry = authentication.tokens.0[index_of(hash)].entry(id.clone()).or_insert_with(|| {
             let salt = authentication.rng.bytes();
             effects.job(JobQueue::Compute, move |_| {
                 let credential = key.credential(&id, hash, &salt);
@@ -83,11 +88,10 @@ impl Node {
 
     /// Returns the connections that have waited for it.
     pub fn on_token_credential(&mut self, derived: TokenCredential) -> Vec<ConnId> {
-        let entries = &mut self.authentication.tokens.0;
-        let key = (derived.id, derived.hash as i8);
-        let before = match self.image.tokens.contains_key(&key.0) {
-            true => entries.insert(key, Entry::Ready(derived.credential)),
-            false => entries.remove(&key),
+        let entries = &mut self.authentication.tokens.0[index_of(derived.hash)];
+        let before = match self.image.tokens.contains_key(&derived.id) {
+            true => entries.insert(derived.id, Entry::Ready(derived.credential)),
+            false => entries.remove(&derived.id),
         };
         if let Some(Entry::Deriving(waiting)) = before { waiting } else { Vec::new() }
     }
