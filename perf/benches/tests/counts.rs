@@ -117,8 +117,7 @@ fn a_change_of_leaders_allocates_nothing_for_each_partition_that_the_shard_does_
         harness.push_metadata(&led_by(BrokerId(3)).collect::<Vec<_>>());
         let before = (allocations::totals(), harness.counts);
         harness.run();
-        // Two jobs free what the change has replaced, and the second turn has their results.
-        assert_eq!((harness.counts.turns, harness.counts.jobs), (before.1.turns + 2, before.1.jobs + 2));
+        assert_eq!((harness.counts.turns, harness.counts.jobs), (before.1.turns + 1, before.1.jobs));
         allocations::totals().0 - before.0.0
     });
     assert!(many <= few && few < 10, "{few} allocations for 550 partitions, {many} for 5,000");

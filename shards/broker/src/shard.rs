@@ -53,8 +53,6 @@ use crate::turn::Turn;
 pub struct Shard {
     node: Node,
     metadata: Subscription,
-    /// The last update, if it has changed many partitions.
-    wide_update: Option<Arc<MetadataUpdate>>,
     requests: Requests,
     partitions: Partitions,
     coordinators: Coordinators,
@@ -82,7 +80,6 @@ impl Shard {
         let node = Node::new(core, Arc::clone(&identity), rng);
         Self {
             metadata: Subscription::new(&identity.shared.metadata),
-            wide_update: None,
             requests,
             partitions,
             coordinators: Coordinators::new(&node, for_coordinators),

@@ -8,8 +8,9 @@
 
 use std::sync::Arc;
 
-use metadata::delta::Delta;
+use metadata::delta::{Delta, TopicChange};
 use metadata::image::Image;
+use metadata::topics::{REMOTE_LOG_METADATA_TOPIC, is_internal};
 use protocol::client::add_partitions_to_txn::AddPartitionsToTxnTransaction;
 use protocol::{BrokerEpoch, BrokerId, Mono, Offset};
 use storage::lookup::Outcome;
@@ -175,4 +176,28 @@ pub struct MetadataUpdate {
     pub delta: Delta,
     /// The last offset of the metadata log that the image contains.
     pub offset: Offset,
+}
+
+impl MetadataUpdate {
+    /// The update for the shards of broker `own`. Its delta lacks the changes of leaders and ISRs in the
+    /// partitions of other brokers, which shards only read from the image. Every shard of every broker would
+    /// otherwise walk all partitions of a fenced broker.
+    #[must_use]
+    pub fn narrow(mut self, own: BrokerId) -> Self {
+        self.delta.topics.retain_mut(|topic| {
+            let name = &*topic.topic.name;
+            // Shards are also clients of the internal topics.
+            if topic.kind != TopicChange::Changed || is_internal(name) || name == REMOTE_LOG_METADATA_TOPIC {
+                return true;
+            }
+            topic.partitions.retain(|change| match (&change.before, &change.after) {
+                (Some(before), Some(after)) => {
+                    before.replicas != after.replicas || after.replicas.contains(&own)
+                }
+                _ => true,
+            });
+            !topic.partitions.is_empty()
+        });
+        self
+    }
 }

@@ -26,6 +26,7 @@ mod recovery;
 mod registration;
 pub mod replicas;
 mod report;
+pub mod retained;
 mod serve;
 mod snapshots;
 mod space;
@@ -214,6 +215,7 @@ pub struct Quorum {
     feed: publish::Feed,
     changes: changes::Changes,
     placement: placement::Placement,
+    retained: retained::Retained,
     stall: stall::MetadataStall,
     space: space::Space,
     diskless: Option<Box<diskless::Diskless>>,
@@ -232,6 +234,7 @@ impl Quorum {
             node: Node::new(identity.quorum(), Arc::clone(&identity), node_rng),
             path: identity.metadata_dir.clone(),
             placement: placement::Placement::new(identity.id, identity.shards),
+            retained: retained::Retained::default(),
             lifecycle: Some(Lifecycle::new(Arc::clone(&identity))),
             identity,
             rng,

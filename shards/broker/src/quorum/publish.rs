@@ -212,10 +212,12 @@ impl Quorum {
         self.placement.place(&self.identity.shared.owners, &update.delta);
         // A NoOp record only advances the offset, which shard 0 reports in ApiVersions. The other shards
         // are not woken for it.
-        let update = Arc::new(update);
+        let is_no_op = update.delta.is_empty();
+        let update = Arc::new(update.narrow(self.identity.id));
+        self.retained.push(&update);
         let mut count = 1;
         let is_first = !matches!(self.feed, Feed::Live);
-        if is_first || !update.delta.is_empty() {
+        if is_first || !is_no_op {
             crate::node::newest::offer(&self.identity.shared.metadata, &update);
             count = self.identity.shards;
         }

@@ -7,7 +7,6 @@
 
 use std::sync::Arc;
 
-use metadata::image::Image;
 use protocol::Now;
 
 use super::Shard;
@@ -15,12 +14,11 @@ use crate::api::requests::Requests;
 use crate::coordinators;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{ConnId, CoreId, Issuer, PartitionKey, RequestRef, Requester, RequesterKind};
-use crate::messages::mesh::{Mesh, MetadataUpdate};
+use crate::messages::mesh::Mesh;
 use crate::messages::partition::{NewRecords, ShardResponse};
 use crate::messages::timer::Timer;
 use crate::node::reconfigure::reconfigure_io;
 use crate::partitions::cx::Cx;
-use crate::partitions::lifecycle::changes::changed_partitions_count;
 use crate::partitions::partition::reads::Fired;
 use crate::turn::Turn;
 
@@ -329,13 +327,12 @@ impl Shard {
                 if !published.delta.brokers.is_empty() {
                     self.links.on_brokers_changed(&self.node, effects);
                 }
-                if !self.node.stuck_shards.is_empty() && !published.delta.topics.is_empty() {
+                if !self.node.stuck_shards.is_empty() {
                     self.release_from_stuck_shards(now, effects);
                 }
                 if self.node.core == CoreId(0) {
                     reconfigure_io(&before, &self.node, &published.delta, effects);
                 }
-                self.free_replaced(published, image, effects);
             }
             Mesh::CheckpointResponse { token, is_durable } => {
                 self.partitions.on_checkpointed(
@@ -388,18 +385,6 @@ impl Shard {
                 self.partitions.on_dir_failed(&mut Cx { now, node: &mut self.node, effects }, dir);
                 self.dirs.on_dir_failed(&mut self.node, dir);
             }
-        }
-    }
-
-    /// Frees what a wide update has replaced in a job. Its delta holds the earlier partitions until the next
-    /// update, so this shard keeps the delta for longer than its subscription does.
-    fn free_replaced(&mut self, update: Arc<MetadataUpdate>, before: Arc<Image>, effects: &mut Effects) {
-        if let Some(previous) = self.wide_update.take() {
-            effects.free(previous);
-        }
-        if changed_partitions_count(&update.delta) > self.node.identity.slices.inline_entries_count {
-            effects.free(before);
-            self.wide_update = Some(update);
         }
     }
 

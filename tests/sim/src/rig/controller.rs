@@ -52,10 +52,13 @@ impl Rig {
         }
         replay.advance(Provenance { last: offset, epoch: LeaderEpoch(1), timestamp: now.wall });
         let (image, delta) = replay.publish().expect("the log moved");
-        let published = Arc::new(MetadataUpdate { image: Arc::new(image), delta, offset });
+        let image = Arc::new(image);
+        let whole = MetadataUpdate { image: Arc::clone(&image), delta: delta.clone(), offset };
+        let narrow = Arc::new(MetadataUpdate { image, delta, offset }.narrow(self.running().identity.id));
         let from = CoreId(self.running().shards());
-        for core in [from.0].into_iter().chain(0..from.0) {
-            let message = Mesh::MetadataPublished(Arc::clone(&published));
+        self.deliver(from.0, Event::Mesh { from, message: Mesh::MetadataPublished(Arc::new(whole)) });
+        for core in 0..from.0 {
+            let message = Mesh::MetadataPublished(Arc::clone(&narrow));
             self.deliver(core, Event::Mesh { from, message });
         }
     }
