@@ -16,8 +16,13 @@ const FLOORS: &[&str] = &[
     "partitions::config partitions::cx",
 ];
 /// The files of the first floor.
-const ROUTER: [&str; 4] =
-    ["partitions/mod.rs", "partitions/events.rs", "partitions/replication.rs", "partitions/report.rs"];
+const ROUTER: [&str; 5] = [
+    "partitions/mod.rs",
+    "partitions/events.rs",
+    "partitions/refresh.rs",
+    "partitions/replication.rs",
+    "partitions/report.rs",
+];
 
 /// The task that a module belongs to. `rounds` is none: it runs the tasks.
 fn task_of(module: &str) -> Option<&str> {

@@ -94,7 +94,8 @@ impl Machine for Observed<'_> {
     }
 
     fn first_event(&mut self) -> Option<Event> {
-        self.shard.first_event()
+        // The budget pays for a metadata update.
+        self.shard.first_event().inspect(|_| self.is_stepping.set(true))
     }
 
     fn tick(&mut self, now: Now, effects: &mut Effects) {

@@ -15,6 +15,8 @@ use broker::messages::log::Level;
 use broker::messages::mesh::{Mesh, MetadataUpdate};
 use broker::messages::peer::{Peer, PeerRequest};
 use broker::node::identity::{self, Origin};
+use broker::node::newest::{self, Newest};
+use broker::quorum::retained::Retained;
 use broker::report::{Report, ReportRequest, ShardReport};
 use broker::{ConnId, CoreId, Effect, Effects, Event, ListenerId, Machine, Shard, Token};
 use bytes::Bytes;
@@ -27,7 +29,8 @@ use protocol::client::api_versions::{ApiVersion, ApiVersionsResponse};
 use protocol::compress::Scratch;
 use protocol::header::{RequestHeader, put_request_header, put_response_header, read_response_header};
 use protocol::{
-    ApiKey, BrokerEpoch, LeaderEpoch, Message, Mono, Now, Offset, Reader, Request, Rng, Timestamp, Uuid,
+    ApiKey, BrokerEpoch, BrokerId, LeaderEpoch, Message, Mono, Now, Offset, Reader, Request, Rng, Timestamp,
+    Uuid,
 };
 use storage::FileRef;
 use storage::file::read_full;
@@ -61,6 +64,8 @@ pub struct Host {
     core: Core,
     elapsed_ns: u64,
     replay: Replay,
+    newest: Newest,
+    retained: Retained,
     metadata_offset: Offset,
 }
 
@@ -132,9 +137,11 @@ impl Host {
             meter,
             dirs,
             io: Io::default(),
+            newest: Arc::clone(&identity.shared.metadata),
             core: Core::new(Shard::new(SHARD, Arc::new(identity), Rng::new(1))),
             elapsed_ns: 0,
             replay: Replay::new(Image::empty()),
+            retained: Retained::default(),
             metadata_offset: Offset::ZERO,
         };
         host.deliver(Event::Mesh { from: QUORUM, message: Mesh::BrokerRegistered(BrokerEpoch(1)) });
@@ -237,7 +244,7 @@ impl Host {
     }
 
     /// The quorum's part of a change.
-    fn publish(&mut self, records: impl IntoIterator<Item = Record>) -> MetadataUpdate {
+    fn publish(&mut self, records: impl IntoIterator<Item = Record>) -> Arc<MetadataUpdate> {
         for record in records {
             self.replay.apply(&record).expect("the records are consistent");
             self.metadata_offset = self.metadata_offset.plus(1);
@@ -245,13 +252,15 @@ impl Host {
         let offset = self.metadata_offset;
         self.replay.advance(Provenance { last: offset, epoch: LeaderEpoch(1), timestamp: self.now().wall });
         let (image, delta) = self.replay.publish().expect("there is something to publish");
-        MetadataUpdate { image: Arc::new(image), delta, offset }
+        let update = Arc::new(MetadataUpdate { image: Arc::new(image), delta, offset }.narrow(BrokerId(1)));
+        self.retained.push(&update);
+        update
     }
 
-    /// The shard is the last to hold the update and the old image, so it frees them.
-    fn deliver_update(&mut self, update: MetadataUpdate) {
+    fn deliver_update(&mut self, update: Arc<MetadataUpdate>) {
         self.meter.on_delta(&update.delta);
-        self.deliver(Event::Mesh { from: QUORUM, message: Mesh::MetadataPublished(Arc::new(update)) });
+        newest::offer(&self.newest, &update);
+        self.deliver(Event::Mesh { from: QUORUM, message: Mesh::MetadataPublished(update) });
     }
 
     fn shown_image(&self) -> Arc<Image> {

@@ -3,7 +3,7 @@
 //!
 //! Such work is a queue of short *steps*, which run after the requests of a pass. Once the budget is spent,
 //! the rest continues in the next turn, after that turn's requests. A turn with due work runs at least one
-//! step.
+//! step, unless a metadata update has spent its budget.
 
 use protocol::Mono;
 

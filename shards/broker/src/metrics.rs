@@ -217,6 +217,7 @@ pub struct DeferredCounts {
     pub wide_request_steps: u64,
     pub wide_fetch_steps: u64,
     pub stale_replica_steps: u64,
+    pub alter_partition_steps: u64,
     /// Target assignments that a job computed.
     pub assignments: u64,
     pub load_slices: u64,
@@ -247,6 +248,7 @@ impl std::ops::AddAssign for DeferredCounts {
         self.wide_request_steps += other.wide_request_steps;
         self.wide_fetch_steps += other.wide_fetch_steps;
         self.stale_replica_steps += other.stale_replica_steps;
+        self.alter_partition_steps += other.alter_partition_steps;
         self.assignments += other.assignments;
         self.load_slices += other.load_slices;
         self.maintenance_slices += other.maintenance_slices;

@@ -39,14 +39,8 @@ impl Turn<'_> {
     /// Applies the current metadata to a replica, if it or its topic is stale.
     #[inline]
     pub fn maybe_refresh(&mut self, key: PartitionKey) {
-        if !self.node.stale_topics.is_empty() {
-            let (partitions, cx) = &mut self.partitions_cx();
-            partitions.refresh_config(cx, key.topic);
-        }
-        if !self.partitions.table.stale.is_empty() {
-            let (partitions, cx) = &mut self.partitions_cx();
-            partitions.refresh(cx, key);
-        }
+        let (partitions, cx) = &mut self.partitions_cx();
+        partitions.maybe_refresh(cx, key);
     }
 }
 
@@ -75,7 +69,8 @@ pub fn run_pass<M: Machine>(
     debug_assert!(effects.list.is_empty() && effects.bytes.is_empty(), "the last pass has left effects");
     let mut laps = Laps::new(now.mono, clock);
     if let Some(event) = machine.first_event() {
-        handle(machine, now, event, effects, &mut laps);
+        // A metadata update is no request: after a long one, the steps wait for the next turn.
+        budget.spend(handle(machine, now, event, effects, &mut laps), 0);
         // A shard's first image may be followed by the newest.
         events.splice(..0, machine.first_event());
     }
@@ -113,6 +108,7 @@ fn run_deferred<M: Machine>(
     }
 }
 
+/// Returns the nanoseconds that the event has taken, or 0 if it is not timed.
 #[inline(always)]
 fn handle<M: Machine>(
     machine: &mut M,
@@ -120,11 +116,9 @@ fn handle<M: Machine>(
     event: Event,
     effects: &mut Effects,
     laps: &mut Laps<impl FnMut() -> Mono>,
-) {
+) -> u64 {
     let worker = laps.worker_of(&event);
     laps.begin(worker);
     machine.handle(now, event, effects);
-    if let Some(worker) = worker {
-        laps.end(worker);
-    }
+    worker.map_or(0, |worker| laps.end(worker).1)
 }

@@ -137,6 +137,11 @@ impl<T> TxnVerifier<T> {
         self.queues.get(&key)?.items.front().map(|(_, item)| item)
     }
 
+    #[must_use]
+    pub fn has_queues(&self) -> bool {
+        !self.queues.is_empty()
+    }
+
     /// The oldest write of each producer of the partition.
     pub fn firsts_of(&self, partition: PartitionKey) -> impl Iterator<Item = &T> {
         let of = |producer| ProducerPartition { partition, producer: ProducerId(producer) };

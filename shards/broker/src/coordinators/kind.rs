@@ -63,7 +63,8 @@ impl CoordinatorKind {
     /// `max.message.bytes`. Otherwise, after that limit is lowered, the transaction could never complete, and
     /// would block the expiration of other transactions.
     pub(super) fn limits(self, node: &Node, topic: Uuid) -> Limits {
-        let config = node.topic(topic).map(|topic| &topic.config);
+        let config = node.topic_config(topic);
+        let config = config.as_deref();
         let segment_size_max = config.map_or(0, |config| config.segment_bytes().max(0) as usize);
         let batch_size_max = config.map_or(0, |config| config.max_message_bytes.max(0) as usize);
         let batch_size_max = batch_size_max.min(segment_size_max);

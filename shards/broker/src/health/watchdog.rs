@@ -245,7 +245,7 @@ impl Watchdog {
 
 fn min_isr(node: &Node, key: PartitionKey, partition: &Partition) -> usize {
     node.topic(key.topic)
-        .map_or(1, |topic| partition.replicas.len().min(topic.config.min_insync_replicas as usize))
+        .map_or(1, |topic| partition.replicas.len().min(topic.cached_config().min_insync_replicas as usize))
 }
 
 /// Below `metadata.version` 3.7-IV2 a broker can only resign as a whole.

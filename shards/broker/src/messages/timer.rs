@@ -53,6 +53,8 @@ pub enum Timer {
     /// Retries the verifications that a transaction coordinator was too busy for.
     RetryVerification,
     RetryOpen(PartitionKey),
+    /// Puts the next logs that a job has opened into service.
+    OpenedLogs,
     /// The deadline, or the end of a pause, of a request that reads remote segments.
     RemoteRead(Token),
     /// The next deadline of this partition's coordinator.
@@ -87,6 +89,8 @@ pub enum Timer {
     ShareWatch(Holder),
     /// The next task or retry of tiered storage.
     Tiered,
+    /// Continues to apply the controller's response to many ISR changes.
+    AlterPartitionResponse,
     /// Applies changed configs to the next topic.
     StaleConfigs,
     /// Applies the metadata to the next stale replicas.

@@ -47,13 +47,23 @@ impl LogLimiter {
         (message, reason): (&'static str, &str),
         count_max: u64,
     ) -> bool {
+        self.counter(now, effects, (message, reason)).admit(count_max)
+    }
+
+    /// The message's counter in the current window, for a caller that has many of them.
+    pub fn counter(
+        &mut self,
+        now: Mono,
+        effects: &mut Effects,
+        (message, reason): (&'static str, &str),
+    ) -> &mut Counter {
         self.maybe_end_window(now, effects);
         let counts = self.window.open(now, WINDOW_MS);
         let mut key = (message, reason.to_owned());
         if counts.len() >= COUNTERS_COUNT_MAX && !counts.contains_key(&key) {
             key.1.clear();
         }
-        counts.entry(key).or_default().admit(count_max)
+        counts.entry(key).or_default()
     }
 
     /// Reports the suppressed messages if the window has ended. Called periodically, so that no count waits

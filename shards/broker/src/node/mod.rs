@@ -288,11 +288,19 @@ pub struct TopicEntry {
     /// The partition count when this run of the broker first saw the topic.
     pub initial_partitions: i32,
     /// All its configs, resolved.
-    pub config: Arc<TopicConfig>,
-    /// The validation rules for Produce. Each request supplies the version and the time.
+    config: Arc<TopicConfig>,
+    /// The validation rules for Produce, as old as `config`. Each request supplies the version and the time.
     pub rules: ValidateRules,
     /// The topic's slot in this core's metrics.
     pub metrics_slot: TopicSlot,
+}
+
+impl TopicEntry {
+    /// The configs as of the topic's last refresh, for its logs. A decision needs [`Node::topic_config`].
+    #[must_use]
+    pub fn cached_config(&self) -> &Arc<TopicConfig> {
+        &self.config
+    }
 }
 
 /// One core's view of the node.
@@ -484,6 +492,17 @@ impl Node {
         self.by_id.get(&id)
     }
 
+    /// A topic's configs in the current image, even if the topic is stale.
+    #[must_use]
+    pub fn topic_config(&self, id: Uuid) -> Option<Arc<TopicConfig>> {
+        let topic = self.by_id.get(&id)?;
+        Some(if self.stale_topics.contains(id) {
+            self.config_of(&topic.name)
+        } else {
+            Arc::clone(&topic.config)
+        })
+    }
+
     /// Applies a metadata update. Returns the existing topics whose configs may have changed. If there are
     /// many, most of them are left in `stale_topics`.
     pub fn publish(&mut self, published: &MetadataUpdate) -> Vec<Arc<TopicEntry>> {
@@ -518,16 +537,25 @@ impl Node {
             self.slow_request_ns = slow_request_ns(&self.layers);
             self.plain_topic = Arc::new(TopicConfig::resolve(&self.layers, &Props::new()));
             if before != (Arc::clone(&self.plain_topic), expiration_ms(self)) {
-                changed = self.by_id.keys().copied().collect();
+                changed.clear();
+                if self.by_id.len() > self.identity.slices.step_count {
+                    self.stale_topics.insert_all(&self.image);
+                } else {
+                    changed.extend(self.by_id.keys());
+                }
             }
             if is_first {
                 self.configure_authentication();
             }
         }
+        if changed.len() > self.identity.slices.step_count {
+            self.stale_topics.extend(std::mem::take(&mut changed));
+        }
         for topic in &delta.topics {
             if topic.kind == TopicChange::Deleted {
                 if let Some(entry) = self.by_id.remove(&topic.topic.id) {
                     self.metrics.topics.leave(entry.metrics_slot);
+                    self.stale_topics.remove(entry.id);
                 }
                 // A recreated topic may already have this name.
                 if self.by_name.get(&topic.topic.name).is_some_and(|entry| entry.id == topic.topic.id) {
@@ -542,9 +570,6 @@ impl Node {
                 self.insert(entry);
             }
         }
-        if changed.len() > self.identity.slices.step_count {
-            self.stale_topics.extend(changed.drain(..));
-        }
         if !self.stale_topics.is_empty() {
             // The coordinators read their topics' limits in this turn.
             let internal =
@@ -558,6 +583,7 @@ impl Node {
 
     /// Applies the current configs to a topic if it is stale. Returns its new entry.
     pub fn refresh(&mut self, id: Uuid) -> Option<Arc<TopicEntry>> {
+        self.by_id.get(&id)?;
         self.stale_topics.remove(id).then(|| self.resolve(id))?
     }
 
@@ -570,14 +596,18 @@ impl Node {
         resource.name.is_empty() || *resource == Resource::broker(self.identity.id)
     }
 
-    fn entry(&self, name: &Arc<str>, id: Uuid, partitions: i32) -> TopicEntry {
-        let config = match self.image.topic_config(name) {
+    fn config_of(&self, name: &str) -> Arc<TopicConfig> {
+        match self.image.topic_config(name) {
             Some(own) => Arc::new(TopicConfig::effective(&self.layers, name, own)),
-            None if &**name == metadata::topics::REMOTE_LOG_METADATA_TOPIC => {
+            None if name == metadata::topics::REMOTE_LOG_METADATA_TOPIC => {
                 Arc::new(TopicConfig::effective(&self.layers, name, &Props::new()))
             }
             None => Arc::clone(&self.plain_topic),
-        };
+        }
+    }
+
+    fn entry(&self, name: &Arc<str>, id: Uuid, partitions: i32) -> TopicEntry {
+        let config = self.config_of(name);
         let target = config.codec().map(|codec| match config.codec_level(codec) {
             Some(level) => Compression::with_level(codec, level),
             None => Compression::new(codec),

@@ -15,7 +15,7 @@ pub(super) fn log_config(topic: &TopicEntry, node: &Node) -> LogConfig {
     LogConfig {
         producers_max: node.identity.producers_max,
         producer_expiration_ms: i64::from(node.layers.settings.read::<i32>("producer.id.expiration.ms")),
-        ..topic_log_config(&topic.name, &topic.config, node.identity.config.remote_log.is_some())
+        ..topic_log_config(&topic.name, topic.cached_config(), node.identity.config.remote_log.is_some())
     }
 }
 

@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use protocol::Uuid;
 use protocol::{Mono, Now};
 use storage::store::StoreResult;
 use storage::work::SyncPlan;
@@ -13,7 +12,6 @@ use super::Partitions;
 use super::cx::Cx;
 use super::data_path::verifications::Verifications;
 use super::data_path::{appends, early, failures, file_work, leading, searches};
-use super::lifecycle::changes;
 use super::table::operation::Operation;
 use super::tasks::{free_space, missing_files, retention};
 use crate::messages::ids::{CoreId, PartitionKey, Token};
@@ -28,28 +26,6 @@ impl Partitions {
     /// Applies a metadata update.
     pub fn publish(&mut self, cx: &mut Cx<'_>, update: &MetadataUpdate) {
         self.lifecycle.publish(cx, &mut self.table, &mut self.tasks, &self.path, update);
-        self.handle_notices(cx);
-    }
-
-    /// Applies the current configs to a topic and its partitions, if it is stale (`node/stale_topics.rs`).
-    #[cold]
-    pub fn refresh_config(&mut self, cx: &mut Cx<'_>, topic: Uuid) {
-        if let Some(entry) = cx.node.refresh(topic) {
-            changes::apply_configs(cx, &mut self.table, &mut self.tasks, &self.path, &[entry]);
-            self.handle_notices(cx);
-        }
-    }
-
-    /// Applies the current metadata to a replica, if it is stale (`table/stale.rs`).
-    #[cold]
-    pub fn refresh(&mut self, cx: &mut Cx<'_>, key: PartitionKey) {
-        self.lifecycle.refresh(cx, &mut self.table, &mut self.tasks, &[key]);
-        self.handle_notices(cx);
-    }
-
-    /// Like [`Self::refresh`] for all replicas, before work that concerns them all.
-    pub fn refresh_all(&mut self, cx: &mut Cx<'_>) {
-        self.lifecycle.refresh_next(cx, &mut self.table, &mut self.tasks, usize::MAX);
         self.handle_notices(cx);
     }
 
@@ -88,6 +64,7 @@ impl Partitions {
     }
 
     pub fn on_job(&mut self, cx: &mut Cx<'_>, done: JobResult) {
+        self.refresh_for_job(cx, &done);
         let Self { lifecycle, tasks, path, table } = self;
         match done {
             JobResult::FileWork(token, result) => self.on_file_work(cx, token, result),
@@ -151,8 +128,10 @@ impl Partitions {
     }
 
     pub fn on_timer(&mut self, cx: &mut Cx<'_>, timer: Timer) {
+        self.refresh_for_timer(cx, timer);
+        let has_stale = self.has_stale(cx.node);
         let Self { lifecycle, tasks, path, table } = self;
-        if table.are_closing() && !matches!(timer, Timer::RemoteRead(_)) {
+        if table.are_closing() && !matches!(timer, Timer::RemoteRead(_) | Timer::OpenedLogs) {
             return;
         }
         match timer {
@@ -168,9 +147,7 @@ impl Partitions {
             Timer::RemoteRead(token) => tasks.remote_reads.on_timer(cx, table, path, token),
             Timer::Maintenance(round) => tasks.on_round_timer(cx, table, round),
             // Retention and the cleaner must not delete records under a config that was replaced.
-            Timer::MaintenanceSlice if !table.stale.is_empty() || !cx.node.stale_topics.is_empty() => {
-                cx.node.steps.push_back(timer);
-            }
+            Timer::MaintenanceSlice if has_stale => cx.node.steps.push_back(timer),
             Timer::MaintenanceSlice => tasks.continue_rounds(cx, table),
             Timer::Clean(key) => tasks.cleaner.on_timer(cx, table, key),
             Timer::Repair(key) => tasks.repairs.on_timer(cx, table, key),
@@ -188,6 +165,7 @@ impl Partitions {
                 lifecycle.refresh_next(cx, table, tasks, cx.node.identity.slices.step_count);
                 table.stale.end_step(cx.node);
             }
+            Timer::OpenedLogs => lifecycle.continue_opened(cx, table, tasks),
             Timer::RetryOpen(key) => lifecycle.on_retry_timer(cx, table, tasks, key),
             // Other modules own these timers.
             Timer::Request(_)
@@ -203,6 +181,7 @@ impl Partitions {
             | Timer::ShareWatch(_)
             | Timer::Tiered
             | Timer::CheckpointRetry(_)
+            | Timer::AlterPartitionResponse
             | Timer::StaleConfigs
             | Timer::WideFetch(_)
             | Timer::WideRequests
@@ -216,6 +195,7 @@ impl Partitions {
 
     /// Continues the operation that waited for a checkpoint write, which may have failed.
     pub fn on_checkpointed(&mut self, cx: &mut Cx<'_>, token: Token, is_durable: bool) {
+        self.refresh_for_operation(cx, token);
         let Self { lifecycle, tasks, table, .. } = self;
         let Some((key, operation)) = table.end(token) else { return };
         match operation {
@@ -238,6 +218,9 @@ impl Partitions {
 
     /// Handles a message between the cleaners of two shards.
     pub fn on_cleaner_permit(&mut self, cx: &mut Cx<'_>, from: CoreId, permit: CleanerPermit) {
+        if let Some(key) = self.tasks.cleaner.next_candidate() {
+            self.maybe_refresh(cx, key);
+        }
         let is_moving = |key| self.tasks.moves.is_moving(key);
         self.tasks.cleaner.handle_permit(cx, &mut self.table, from, permit, is_moving);
     }

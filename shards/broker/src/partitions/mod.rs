@@ -8,7 +8,7 @@
 //!
 //! | Floor | Holds |
 //! |---|---|
-//! | [`Partitions`] | Routes requests and notices (here), `events`, and the calls of `replication` |
+//! | [`Partitions`] | Routes requests and notices (here), `events` and `replication`, after `refresh` |
 //! | `lifecycle` | Opening, roles, truncation, closing and removal |
 //! | `tasks` | The background tasks, none of which knows another |
 //! | `data_path` | Appends, reads, searches, transactions, replication |
@@ -24,6 +24,7 @@ pub mod data_path;
 mod events;
 pub mod lifecycle;
 pub mod partition;
+mod refresh;
 mod replication;
 mod report;
 pub mod table;
@@ -83,12 +84,7 @@ impl Partitions {
         effects: &mut Effects,
     ) -> Option<ShardResponse> {
         let cx = &mut Cx { now, node, effects };
-        if !cx.node.stale_topics.is_empty() {
-            self.refresh_config(cx, key.topic);
-        }
-        if !self.table.stale.is_empty() {
-            self.refresh(cx, key);
-        }
+        self.maybe_refresh(cx, key);
         match request {
             PartitionRequest::Produce { .. } => {
                 self.path.produce(cx, &mut self.table, requester, key, request)

@@ -116,6 +116,9 @@ impl Partitions {
 
     /// Handles another replica's response to a repair, or with `None` the failure of the fetch.
     pub fn on_repair_response(&mut self, cx: &mut Cx<'_>, token: Token, body: Option<&[u8]>) {
+        if let Some(key) = self.tasks.repairs.fetcher_of(token) {
+            self.maybe_refresh(cx, key);
+        }
         self.tasks.repairs.on_response(cx, &mut self.table, token, body);
         self.handle_notices(cx);
     }

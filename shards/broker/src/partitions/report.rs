@@ -14,8 +14,9 @@ impl Partitions {
     /// The sizes of the given partitions, or of all, with their future replicas.
     pub fn sizes(&mut self, cx: &mut Cx<'_>, wanted: Option<&[PartitionKey]>) -> Vec<LogSize> {
         match wanted {
+            // Sizes depend on no config.
             Some(_) if self.table.stale.is_empty() => {}
-            Some(keys) => keys.iter().for_each(|key| self.refresh(cx, *key)),
+            Some(keys) => keys.iter().for_each(|key| self.maybe_refresh(cx, *key)),
             None => self.refresh_all(cx),
         }
         sizes::sizes(&self.table, cx.node, wanted, self.tasks.moves.future_sizes())

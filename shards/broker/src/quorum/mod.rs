@@ -636,7 +636,7 @@ impl Machine for Quorum {
     }
 
     fn step(&mut self, _: Now, _: &mut Effects) -> Option<Task> {
-        let id = self.node.stale_topics.first()?;
+        let id = self.node.stale_topics.first(&self.node.image)?;
         self.node.refresh(id);
         Some(Task::Metadata)
     }

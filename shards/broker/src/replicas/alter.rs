@@ -2,19 +2,23 @@
 //!
 //! A proposal is retried until the controller decides it or its partition drops it. The leader recovery state
 //! is always RECOVERED (KIP-704): as in Kafka, an unclean election needs no recovery work.
+//!
+//! Steps apply a large response. To a partition that is like a late response: it drops the result if the
+//! metadata has ended its proposal meanwhile.
 
 use std::collections::BTreeSet;
 
 use metadata::topics::LeaderRecovery;
 use protocol::client::alter_partition::{
-    AlterPartitionRequest, BrokerState, RequestPartitionData, RequestTopicData,
+    AlterPartitionRequest, BrokerState, RequestPartitionData, RequestTopicData, ResponsePartitionData,
 };
-use protocol::{BrokerId, ErrorCode, Map, Mono};
+use protocol::{BrokerId, ErrorCode, Map, Mono, PartitionIndex};
 
 use super::{Backoff, by_topic, error_of};
 use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::log::Level;
 use crate::messages::peer::Peer;
+use crate::messages::timer::Timer;
 use crate::partitions::partition::isr::Proposal;
 use crate::peers;
 use crate::turn::Turn;
@@ -26,13 +30,25 @@ const PARTITIONS_MAX: usize = 2_000;
 pub(super) struct AlterPartitionSender {
     pub unsent: BTreeSet<PartitionKey>,
     in_flight: Option<(Token, Vec<(PartitionKey, Proposal)>)>,
+    /// The next request waits for it. [`Timer::AlterPartitionResponse`] is among the steps meanwhile.
+    unapplied: Option<Unapplied>,
     backoff: Backoff,
+}
+
+/// The rest of a response.
+struct Unapplied {
+    proposals: std::vec::IntoIter<(PartitionKey, Proposal)>,
+    entries: Map<PartitionKey, ResponsePartitionData>,
+    /// That of the whole request.
+    error: ErrorCode,
+    /// A proposal is to be retried.
+    has_failed: bool,
 }
 
 impl AlterPartitionSender {
     /// Sends the unsent proposals, or returns the end of the backoff.
     pub fn maybe_send(&mut self, turn: &mut Turn<'_>) -> Option<Mono> {
-        if self.in_flight.is_some() || self.unsent.is_empty() {
+        if self.in_flight.is_some() || self.unapplied.is_some() || self.unsent.is_empty() {
             return None;
         }
         if turn.now.mono < self.backoff.until {
@@ -72,21 +88,36 @@ impl AlterPartitionSender {
     pub fn on_response(&mut self, turn: &mut Turn<'_>, token: Token, body: Option<&[u8]>) {
         let Some((_, proposals)) = self.in_flight.take_if(|(sent, _)| *sent == token) else { return };
         let response = body.and_then(|body| peers::read::<AlterPartitionRequest>(body).ok());
+        let error = response.as_ref().map_or(ErrorCode::NetworkException, |it| error_of(it.error_code));
         let mut entries = Map::default();
-        for topic in response.iter().filter(|response| response.error_code == 0).flat_map(|it| &it.topics) {
-            entries.extend(
-                topic.partitions.iter().map(|entry| ((topic.topic_id, entry.partition_index), entry)),
-            );
+        entries.reserve(proposals.len());
+        for topic in response.filter(|_| error == ErrorCode::None).into_iter().flat_map(|it| it.topics) {
+            for entry in topic.partitions {
+                let partition = PartitionIndex(entry.partition_index);
+                entries.insert(PartitionKey { topic: topic.topic_id, partition }, entry);
+            }
         }
-        let mut has_failed = false;
-        for (key, proposal) in proposals {
-            let must_retry = entries.get(&(key.topic, key.partition.0)).is_none_or(|entry| {
+        let is_large = proposals.len() > turn.node.identity.slices.step_count;
+        self.unapplied =
+            Some(Unapplied { proposals: proposals.into_iter(), entries, error, has_failed: false });
+        if is_large {
+            turn.node.steps.push_back(Timer::AlterPartitionResponse);
+        } else {
+            self.continue_response(turn);
+        }
+    }
+
+    /// Applies the response to one step's partitions.
+    pub fn continue_response(&mut self, turn: &mut Turn<'_>) {
+        let Some(mut unapplied) = self.unapplied.take() else { return };
+        for (key, proposal) in unapplied.proposals.by_ref().take(turn.node.identity.slices.step_count) {
+            let must_retry = unapplied.entries.remove(&key).is_none_or(|entry| {
                 let result = match error_of(entry.error_code) {
                     ErrorCode::None if entry.leader_epoch != proposal.leader_epoch.0 => {
                         Err(ErrorCode::FencedLeaderEpoch)
                     }
                     ErrorCode::None => {
-                        Ok((entry.isr.iter().copied().map(BrokerId).collect(), entry.partition_epoch))
+                        Ok((entry.isr.into_iter().map(BrokerId).collect(), entry.partition_epoch))
                     }
                     error => Err(error),
                 };
@@ -94,17 +125,18 @@ impl AlterPartitionSender {
                 partitions.on_alter_partition_response(cx, key, &proposal, result)
             });
             if must_retry {
-                has_failed = true;
+                unapplied.has_failed = true;
                 self.unsent.insert(key);
             }
         }
-        if !has_failed {
+        if unapplied.proposals.len() > 0 {
+            self.unapplied = Some(unapplied);
+            turn.node.steps.push_back(Timer::AlterPartitionResponse);
+        } else if !unapplied.has_failed {
             self.backoff = Backoff::default();
         } else if self.backoff.fail(turn) {
-            let error =
-                response.map_or(ErrorCode::NetworkException, |response| error_of(response.error_code));
             let what = "AlterPartition request failed; retrying";
-            turn.effects.log(Level::Warn, what, vec![("error", error.name().to_owned())]);
+            turn.effects.log(Level::Warn, what, vec![("error", unapplied.error.name().to_owned())]);
         }
     }
 }

@@ -91,6 +91,15 @@ impl Replicas {
         }
     }
 
+    /// One step of an AlterPartition response for many partitions.
+    pub fn continue_alter_partition(&mut self, turn: &mut Turn<'_>) {
+        if !turn.partitions.table.are_closing() {
+            self.is_dirty = true;
+            turn.node.metrics.deferred.alter_partition_steps += 1;
+            self.alterations.continue_response(turn);
+        }
+    }
+
     /// Completes held Produces, or queries the new leaders about them.
     #[cold]
     pub fn check_held(&mut self, turn: &mut Turn<'_>) {

@@ -66,8 +66,13 @@ impl Shard {
                 let (shares, mut turn) = self.shares(now, effects);
                 shares.on_fetch_due(&mut turn, id);
             }
+            Timer::AlterPartitionResponse => {
+                let (replicas, mut turn) = self.replicas(now, effects);
+                replicas.continue_alter_partition(&mut turn);
+                self.finish_step(now, effects);
+            }
             Timer::StaleConfigs => {
-                if let Some(id) = self.node.stale_topics.first() {
+                if let Some(id) = self.node.stale_topics.first(&self.node.image) {
                     self.partitions.refresh_config(&mut Cx { now, node: &mut self.node, effects }, id);
                 }
                 if !self.node.stale_topics.is_empty() {
@@ -101,7 +106,9 @@ impl Shard {
 pub(super) fn task_of(timer: Timer) -> Task {
     match timer {
         Timer::Coordinator(_) | Timer::Listings | Timer::PacedMessages => Task::Coordinators,
-        Timer::StaleConfigs | Timer::StaleReplicas => Task::Metadata,
+        Timer::AlterPartitionResponse | Timer::OpenedLogs | Timer::StaleConfigs | Timer::StaleReplicas => {
+            Task::Metadata
+        }
         Timer::Wakeups | Timer::WideFetch(_) | Timer::WideRequests => Task::Requests,
         _ => Task::Timers,
     }

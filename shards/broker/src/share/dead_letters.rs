@@ -307,8 +307,14 @@ impl SharePartition {
         if name.starts_with("__") || !name.starts_with(&broker.errors_deadletterqueue_topic_name_prefix) {
             return Err(Obstacle::Permanent("its name lacks errors.deadletterqueue.topic.name.prefix"));
         }
+        if let Some(id) = turn.node.topic_named(name).map(|topic| topic.id) {
+            let (partitions, cx) = &mut turn.partitions_cx();
+            partitions.refresh_config(cx, id);
+        }
         match turn.node.topic_named(name) {
-            Some(topic) if topic.config.errors_deadletterqueue_group_enable => return Ok(Arc::clone(topic)),
+            Some(topic) if topic.cached_config().errors_deadletterqueue_group_enable => {
+                return Ok(Arc::clone(topic));
+            }
             Some(_) => {
                 return Err(Obstacle::Permanent("errors.deadletterqueue.group.enable is not set on it"));
             }

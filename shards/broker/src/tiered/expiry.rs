@@ -69,7 +69,7 @@ impl Expirer {
                 self.await_metadata(cx, from)
             };
         }
-        let is_disabled = cx.turn.node.topic(cx.key.topic).is_some_and(|it| !it.config.remote_storage_enable);
+        let is_disabled = cx.turn.node.topic_config(cx.key.topic).is_some_and(|it| !it.remote_storage_enable);
         let Ok((partition, _)) = cx.turn.partitions.table.leader(cx.turn.node, cx.key) else {
             self.durable_start = Offset::ZERO;
             return self.delete(cx, Vec::new());

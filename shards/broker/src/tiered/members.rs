@@ -102,7 +102,10 @@ impl Tiered {
     pub(super) fn is_over(&mut self, turn: &Turn<'_>, key: PartitionKey) -> bool {
         let Some(member) = self.members.get_mut(&key) else { return true };
         let has_nothing = !turn.partitions.table.may_have_remote_segments(turn.node, key);
-        if member.state == PartitionState::Replica && has_nothing && !is_tiered(turn.node, key) {
+        if member.state == PartitionState::Replica
+            && has_nothing
+            && !is_tiered(&turn.node.image, &member.topic)
+        {
             member.state = PartitionState::Departed;
         }
         let is_quiet = member.copier.is_idle() && member.runs[Kind::Copy as usize].due.is_some();
@@ -160,7 +163,7 @@ impl Tiered {
                 &topic,
                 if is_replica { PartitionState::Replica } else { PartitionState::Departed },
             );
-        } else if is_replica && is_tiered(node, key) && node.identity.owner(key) == node.core {
+        } else if is_replica && node.identity.owner(key) == node.core && is_tiered(&node.image, &topic) {
             self.enter(turn, key, &topic, PartitionState::Replica);
         }
     }
@@ -168,11 +171,7 @@ impl Tiered {
     fn on_topic_deleted(&mut self, turn: &mut Turn<'_>, before: &Image, delta: &TopicDelta) {
         let topic = &delta.topic;
         let id = turn.node.identity.id;
-        let is_set = |key: &str| {
-            let value = before.topic_config(&topic.name).and_then(|config| config.get(key));
-            value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
-        };
-        let was_tiered = is_set("remote.storage.enable") || is_set("remote.log.delete.on.disable");
+        let was_tiered = is_tiered(before, &topic.name);
         for change in &delta.partitions {
             let key = PartitionKey { topic: topic.id, partition: change.key };
             let is_member = self.members.contains_key(&key);
@@ -201,7 +200,7 @@ impl Tiered {
         if is_new {
             self.consumer.add(turn, key);
             // This broker has not seen the topic's earlier configs, so tiering may have just been disabled.
-            if turn.node.topic(key.topic).is_some_and(|it| it.config.remote_log_delete_on_disable) {
+            if turn.node.topic_config(key.topic).is_some_and(|it| it.remote_log_delete_on_disable) {
                 turn.partitions.table.remote_logs.entry(key).or_default().on_tiering_switched();
             }
         }
@@ -223,9 +222,13 @@ impl Tiered {
 
 /// Whether the topic may have remote segments, which after `remote.log.delete.on.disable` are still to be
 /// deleted.
-fn is_tiered(node: &Node, key: PartitionKey) -> bool {
-    node.topic(key.topic)
-        .is_some_and(|it| it.config.remote_storage_enable || it.config.remote_log_delete_on_disable)
+fn is_tiered(image: &Image, topic: &str) -> bool {
+    let is_set = |value: &String| value.trim().eq_ignore_ascii_case("true");
+    // These keys have no broker default, so the topic's cached config, which may be stale, is not needed.
+    let keys = ["remote.storage.enable", "remote.log.delete.on.disable"];
+    image
+        .topic_config(topic)
+        .is_some_and(|config| keys.iter().any(|key| config.get(*key).is_some_and(is_set)))
 }
 
 /// The state of a just deleted topic's partition. The controller is first queried when its undelete window

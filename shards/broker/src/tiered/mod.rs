@@ -318,7 +318,7 @@ impl Tiered {
             }
             return self.resume(turn, key, kind, None);
         }
-        let is_enabled = turn.node.topic(key.topic).is_some_and(|topic| topic.config.remote_storage_enable);
+        let is_enabled = turn.node.topic_config(key.topic).is_some_and(|config| config.remote_storage_enable);
         self.needs_topic |= is_enabled && turn.node.topic_named(METADATA_TOPIC).is_none();
         let interval_ms = turn.node.identity.config.fixed.remote_log_manager_task_interval_ms;
         self.schedule(key, kind, turn.now.mono.after_ms(interval_ms.min(LOADING_INTERVAL_MS)));

@@ -59,6 +59,7 @@ const PARTITIONS_COUNT: i32 = 40;
 fn wide_fetch(shards: u16) -> (Rig, FetchRequest<'static>) {
     let mut rig = Rig::shards_of(Shape { shards, has_small_slices: true, ..Shape::default() });
     rig.topic("t", 1, PARTITIONS_COUNT);
+    rig.pass(100);
     let mut request = fetch_from(0, 1 << 20);
     let first = request.topics[0].partitions[0];
     request.topics[0].partitions =

@@ -1,8 +1,13 @@
 //! A change of many partitions is applied in steps, and no request sees that it is unfinished.
 
+use std::sync::Arc;
+
+use broker::messages::mesh::MetadataUpdate;
+use metadata::image::{Image, Provenance};
 use metadata::records::{Record, Resource};
-use protocol::ErrorCode;
+use metadata::replay::Replay;
 use protocol::client::describe_log_dirs::DescribeLogDirsRequest;
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset, Timestamp};
 use sim::assemble::Shape;
 use sim::rig::Rig;
 use sim::rig::records::{broker, config, partition_in, uuid};
@@ -86,4 +91,58 @@ fn replicas_whose_removal_is_pending_at_a_shutdown_are_removed() {
     rig.close();
     rig.pass(100);
     assert!(rig.names("").iter().all(|name| !name.starts_with("t-") || name.ends_with("-delete")));
+}
+
+#[test]
+fn logs_of_one_bundle_enter_service_over_several_turns_even_during_a_shutdown() {
+    for is_stopping in [false, true] {
+        let mut rig = node(&[1], 1);
+        rig.close();
+        rig.pass(100);
+        rig.hold().jobs = true;
+        rig.restart();
+        rig.freeze(0, 1);
+        rig.run_jobs();
+        if is_stopping {
+            rig.close();
+        }
+        take_effects_count(&mut rig);
+        rig.pass(100);
+        assert_eq!(rig.lines("became leader"), PARTITIONS_COUNT as usize);
+        assert!(is_stopping || take_effects_count(&mut rig) < 10);
+        assert_eq!(rig.read(".kafka_cleanshutdown").is_some(), is_stopping);
+    }
+}
+
+#[test]
+fn shards_get_no_delta_for_the_elections_of_other_brokers() {
+    let topic = |name: &str, id| Record::Topic { name: name.into(), id: uuid(id) };
+    let mut records = vec![topic("t", 1), topic("u", 2), topic("__consumer_offsets", 3)];
+    let before =
+        [(1, 0, [2, 3]), (1, 1, [2, 1]), (1, 2, [2, 3]), (1, 3, [2, 1]), (2, 0, [2, 3]), (3, 0, [2, 3])];
+    records.extend(before.map(|(id, index, replicas)| partition_in(5, id, index, &replicas, &[2], 2)));
+    let mut replay = Replay::new(Image::empty());
+    let mut publish = |records: &[Record], offset| {
+        records.iter().for_each(|record| replay.apply(record).unwrap());
+        replay.advance(Provenance { last: offset, epoch: LeaderEpoch(1), timestamp: Timestamp(0) });
+        let (image, delta) = replay.publish().unwrap();
+        let update = MetadataUpdate { image: Arc::new(image), delta, offset }.narrow(BrokerId(1));
+        let names = update.delta.topics.iter().flat_map(|topic| {
+            topic.partitions.iter().map(|change| format!("{}-{}", topic.topic.name, change.key))
+        });
+        Vec::from_iter(names).join(" ")
+    };
+    assert_eq!(publish(&records, Offset(1)), "t-0 t-1 t-2 t-3 u-0 __consumer_offsets-0");
+    // All get a new leader epoch. t-2 and t-3 are reassigned, and t-4 is new.
+    let after = [
+        (1, 0, [2, 3]),
+        (1, 1, [2, 1]),
+        (1, 2, [2, 4]),
+        (1, 3, [2, 3]),
+        (1, 4, [2, 3]),
+        (2, 0, [2, 3]),
+        (3, 0, [2, 3]),
+    ];
+    let records = after.map(|(id, index, replicas)| partition_in(6, id, index, &replicas, &[2], 2));
+    assert_eq!(publish(&records, Offset(2)), "t-1 t-2 t-3 t-4 __consumer_offsets-0");
 }

@@ -8,6 +8,7 @@ mod events;
 mod follower;
 mod hard_repairs;
 mod heavy;
+mod isr_steps;
 mod leader;
 mod leaders_hole;
 mod pipelining;

@@ -61,6 +61,7 @@ const MARKS: [(usize, &str); 31] = [
     (100, "a batch is sent again and known"),
     (100, "a batch is read from a follower"),
     (100, "a heavy partition is fetched separately"),
+    (100, "an AlterPartition response is applied in steps"),
     (100, "a follower truncates"),
     (100, "a follower begins at the leader's log start"),
     (100, "a reassignment ends"),

@@ -268,7 +268,10 @@ impl Transactions {
 
     /// When the oldest batch arrived that waits for its verification.
     pub fn unverified_since(&self, key: PartitionKey) -> Option<Mono> {
-        self.verifier.firsts_of(key).map(|batch| batch.arrived_at).min()
+        // A wide metadata update asks for every replica, and even a search of no queues is slow.
+        self.verifier
+            .has_queues()
+            .then(|| self.verifier.firsts_of(key).map(|batch| batch.arrived_at).min())?
     }
 
     /// Panics if an invariant is violated. For the simulator.

@@ -12,7 +12,7 @@ use crate::messages::ids::Token;
 use crate::messages::job::{JobQueue, JobResult};
 use crate::node::{Identity, LogDir};
 
-/// Bounds a bundle, because its results are handled in one event, which must be short.
+/// Bounds a bundle, because one event prepares it, and handles its results unless it opens logs.
 const PARTITIONS_MAX: usize = 128;
 /// Bundles in flight per shard. The second is queued while the first runs.
 const IN_FLIGHT_MAX: usize = 2;

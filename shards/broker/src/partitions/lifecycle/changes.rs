@@ -38,7 +38,11 @@ impl Lifecycle {
         let is_registration = delta.brokers.iter().filter(|it| it.key == own).any(|it| {
             it.before.as_ref().map(|before| before.epoch) != it.after.as_ref().map(|after| after.epoch)
         });
-        let is_wide = !is_registration && changed_partitions_count(delta) > table.identity.slices.step_count;
+        let count = changed_partitions_count(delta);
+        let is_wide = !is_registration && count > table.identity.slices.step_count;
+        if is_wide && table.stage == Stage::Running && table.stale.is_empty() {
+            table.stale.reserve(count.min(table.entries.len()));
+        }
         for topic in &delta.topics {
             for change in &topic.partitions {
                 let key = PartitionKey { topic: topic.topic.id, partition: change.key };
@@ -140,7 +144,8 @@ pub(in crate::partitions) fn apply_configs(
                 continue;
             }
             // `tiered` acts on a switch of tiering in this turn.
-            let is_urgent = topic.config.remote_storage_enable || table.remote_logs.contains_key(&key);
+            let is_urgent =
+                topic.cached_config().remote_storage_enable || table.remote_logs.contains_key(&key);
             if is_wide && !is_urgent && may_be_stale(table, path, key) {
                 table.stale.entry(cx.node, key).has_config = true;
             } else {
@@ -150,8 +155,7 @@ pub(in crate::partitions) fn apply_configs(
     }
 }
 
-#[must_use]
-pub fn changed_partitions_count(delta: &Delta) -> usize {
+fn changed_partitions_count(delta: &Delta) -> usize {
     delta.topics.iter().map(|topic| topic.partitions.len()).sum()
 }
 

@@ -147,7 +147,7 @@ fn is_unreported(table: &Table, node: &Node, key: PartitionKey) -> bool {
             .image
             .partition(key.topic, key.partition)
             .is_some_and(|it| !it.has_leader() && it.replicas.len() > 1)
-        && node.topic(key.topic).is_some_and(|topic| !topic.config.unclean_leader_election_enable)
+        && node.topic_config(key.topic).is_some_and(|config| !config.unclean_leader_election_enable)
 }
 
 /// Whether this broker's emptied replica is to lead a partition that has no other leader. Queries the other
@@ -161,7 +161,7 @@ fn is_last_resort(
     queries: &mut Vec<SizeQuery>,
 ) -> bool {
     let own = node.identity.id;
-    if topic.config.unclean_leader_election_enable {
+    if node.topic_config(topic.id).is_some_and(|config| config.unclean_leader_election_enable) {
         return !image.replicas.iter().any(|id| *id != own && is_online(node, image, *id));
     }
     // Another replica may have created its empty log while this broker seemed to lead, and waits no longer.

@@ -60,6 +60,8 @@ use roles::end_role;
 /// The state of opening, closing and deleting a shard's logs.
 pub(super) struct Lifecycle {
     queue: Queue,
+    /// `Timer::OpenedLogs` is among the steps while there are any.
+    opened: VecDeque<opening::OpenedBundle>,
     /// Partitions whose directories are renamed at the end of the pass.
     leaving: Vec<PartitionKey>,
     /// Deleted partitions whose directories still exist.
@@ -298,6 +300,7 @@ impl Default for Lifecycle {
     fn default() -> Self {
         Self {
             queue: Queue::default(),
+            opened: VecDeque::new(),
             leaving: Vec::new(),
             deleted: Map::default(),
             unreported: emptied::Unreported::default(),

@@ -36,6 +36,9 @@ use crate::partitions::tasks::Tasks;
 /// How long to wait before a log that found its log dir full is opened again.
 const FULL_RETRY_MS: i64 = 1_000;
 
+/// The results of a bundle that are still to be applied.
+pub(super) type OpenedBundle = std::vec::IntoIter<(Token, IoResult<OpenedLog>)>;
+
 impl Lifecycle {
     /// Opens or creates the queued logs in bundles. A log that may need recovery gets its own job.
     pub(super) fn open_next(&mut self, cx: &mut Cx<'_>, table: &mut Table, tasks: &mut Tasks) {
@@ -130,11 +133,43 @@ impl Lifecycle {
         tasks: &mut Tasks,
         opened: Vec<(Token, IoResult<OpenedLog>)>,
     ) {
-        self.queue.in_flight -= 1;
-        for (token, opened) in opened {
+        if opened.len() <= table.identity.slices.step_count {
+            return self.apply_opened(cx, table, tasks, opened.into_iter(), usize::MAX);
+        }
+        if self.opened.is_empty() {
+            cx.node.steps.push_back(Timer::OpenedLogs);
+        }
+        self.opened.push_back(opened.into_iter());
+    }
+
+    /// One step of a large bundle's results. The operations of the other logs stay in flight.
+    pub fn continue_opened(&mut self, cx: &mut Cx<'_>, table: &mut Table, tasks: &mut Tasks) {
+        let Some(results) = self.opened.pop_front() else { return };
+        // Putting a log into service takes as long as several ordinary items.
+        self.apply_opened(cx, table, tasks, results, table.identity.slices.step_count.div_ceil(4));
+        if !self.opened.is_empty() {
+            cx.node.steps.push_back(Timer::OpenedLogs);
+        }
+    }
+
+    fn apply_opened(
+        &mut self,
+        cx: &mut Cx<'_>,
+        table: &mut Table,
+        tasks: &mut Tasks,
+        mut results: OpenedBundle,
+        count: usize,
+    ) {
+        if results.len() <= count {
+            self.queue.in_flight -= 1;
+        }
+        for (token, opened) in results.by_ref().take(count) {
             let Some((key, Operation::Open(dir_index))) = table.end(token) else { continue };
             self.on_log_opened(cx, table, tasks, (key, dir_index), opened);
             self.step(cx, table, tasks, key);
+        }
+        if results.len() > 0 {
+            return self.opened.push_front(results);
         }
         self.next_bundle(cx, table, tasks);
         self.maybe_report_opened(table, cx.node);
@@ -267,7 +302,7 @@ impl Lifecycle {
         // As in Kafka, the high watermark is not below the first remaining segment.
         log.restore_high_watermark(hw.max(log.removed_end()).unwrap_or_default());
         let name = Arc::clone(&topic.name);
-        let config = Arc::clone(&topic.config);
+        let config = Arc::clone(topic.cached_config());
         let mut partition = Box::new(Partition::new(key, name, dir_index, log, config));
         partition.subscribers = table.subscribers.get(&key).cloned().unwrap_or_default();
         partition.mark_in_doubt();

@@ -22,7 +22,7 @@ use crate::partitions::tasks::Tasks;
 /// Gives an open log the current configs of its topic.
 pub(super) fn configure(cx: &mut Cx<'_>, table: &mut Table, tasks: &mut Tasks, key: PartitionKey) {
     let (Some(partition), Some(topic)) = (table.get(key), cx.node.topic(key.topic)) else { return };
-    partition.config = Arc::clone(&topic.config);
+    partition.config = Arc::clone(topic.cached_config());
     let was_tiered = partition.log.config().tiering.is_some();
     partition.log.set_config(log_config(topic, cx.node));
     let is_switched = was_tiered != partition.log.config().tiering.is_some();

@@ -208,7 +208,7 @@ impl Lifecycle {
             partition.following = Following::default();
         }
         if let Some(topic) = cx.node.topic(key.topic) {
-            partition.config = Arc::clone(&topic.config);
+            partition.config = Arc::clone(topic.cached_config());
             partition.log.set_config(log_config(topic, cx.node));
         }
         partition.subscribers = table.subscribers.get(&key).cloned().unwrap_or_default();

@@ -105,7 +105,7 @@ impl Lifecycle {
         let Some(expected) = expected.filter(|expected| end < *expected) else { return false };
         if !electable.any(|id| *id == own)
             || !cx.node.image.metadata_version().has_directory_assignment()
-            || cx.node.topic(key.topic).is_none_or(|topic| topic.config.unclean_leader_election_enable)
+            || cx.node.topic_config(key.topic).is_none_or(|config| config.unclean_leader_election_enable)
         {
             return false;
         }

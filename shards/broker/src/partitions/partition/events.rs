@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use metadata::delta::Delta;
+use metadata::delta::{Delta, TopicChange};
 use metadata::image::Image;
 use metadata::records::{Resource, ResourceKind};
 use metadata::topics;
@@ -20,6 +20,7 @@ use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::messages::log::Level;
 use crate::node::Node;
+use crate::node::log_limiter::MESSAGES_COUNT_MAX;
 
 pub(in crate::partitions) const STARTS_LATER: &str =
     "the oldest segment files were removed or emptied; the log starts later";
@@ -186,24 +187,29 @@ pub(in crate::partitions) fn log_configs(
     delta: &Delta,
     effects: &mut Effects,
 ) {
-    for resource in &delta.configs {
-        let subject = match resource.kind {
-            ResourceKind::TOPIC if node.image.topic_named(&resource.name).is_some() => {
-                ("topic", &*resource.name)
-            }
-            _ if *resource == Resource::broker(node.identity.id) => ("broker", &*resource.name),
-            _ if *resource == Resource::cluster() => ("broker", "default"),
-            _ => continue,
-        };
+    const MESSAGE: &str = "applied dynamic config";
+    if delta.configs.is_empty() {
+        return;
+    }
+    let own = Resource::broker(node.identity.id);
+    let has_deletions = delta.topics.iter().any(|topic| topic.kind == TopicChange::Deleted);
+    let subjects = delta.configs.iter().filter_map(|resource| match resource.kind {
+        ResourceKind::TOPIC if has_deletions && node.topic_named(&resource.name).is_none() => None,
+        ResourceKind::TOPIC => Some((resource, "topic", &*resource.name)),
+        _ if *resource == own => Some((resource, "broker", &*resource.name)),
+        _ if *resource == Resource::cluster() => Some((resource, "broker", "default")),
+        _ => None,
+    });
+    let subjects = Vec::from_iter(subjects);
+    let counter = node.log_limiter.counter(now, effects, (MESSAGE, ""));
+    for (resource, field, name) in subjects.into_iter().filter(|_| counter.admit(MESSAGES_COUNT_MAX)) {
         let old = before.config(resource);
         let new = node.image.config(resource);
-        node.log_limiter.log(now, effects, Level::Info, "applied dynamic config", || {
-            let keys = old.into_iter().chain(new).flat_map(|config| config.keys().map(String::as_str));
-            let changed: BTreeSet<&str> = keys
-                .filter(|key| old.and_then(|it| it.get(*key)) != new.and_then(|it| it.get(*key)))
-                .collect();
-            vec![(subject.0, subject.1.to_owned()), ("keys", Vec::from_iter(changed).join(","))]
-        });
+        let keys = old.into_iter().chain(new).flat_map(|config| config.keys().map(String::as_str));
+        let changed: BTreeSet<&str> =
+            keys.filter(|key| old.and_then(|it| it.get(*key)) != new.and_then(|it| it.get(*key))).collect();
+        let fields = vec![(field, name.to_owned()), ("keys", Vec::from_iter(changed).join(","))];
+        effects.log(Level::Info, MESSAGE, fields);
     }
 }
 

@@ -1,8 +1,7 @@
 //! The replicas that do not show the newest metadata yet, after a change of many partitions.
 //!
-//! Steps bring them up to date (`lifecycle/changes.rs`). A request does so for its own partition first, so
-//! none sees an earlier role or config. A replica is compared with the image as it is then, so several
-//! changes count as one.
+//! Steps bring them up to date (`lifecycle/changes.rs`). An event does so for its own replica first
+//! (`refresh.rs`). A replica is compared with the image as it is then, so several changes count as one.
 //!
 //! Invariant: `Timer::StaleReplicas` is in `Node::steps` while any replica is stale.
 
@@ -35,6 +34,17 @@ impl StaleReplicas {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.replicas.is_empty()
+    }
+
+    /// Whether the replica or its topic has yet to apply the newest metadata.
+    #[must_use]
+    pub fn contains(&self, node: &Node, key: PartitionKey) -> bool {
+        self.replicas.contains_key(&key) || node.stale_topics.contains(key.topic)
+    }
+
+    pub fn reserve(&mut self, count: usize) {
+        self.replicas.reserve(count);
+        self.order.reserve(count);
     }
 
     /// Makes a replica stale. The caller notes in what.

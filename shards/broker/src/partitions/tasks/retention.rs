@@ -74,6 +74,7 @@ fn apply_total_retention(cx: &mut Cx<'_>, table: &mut Table, key: PartitionKey) 
 /// Deletes the segments that retention no longer keeps, unless the cleaner or a repair `is_rewriting` the
 /// log: they would undo each other's work.
 pub fn retain(cx: &mut Cx<'_>, table: &mut Table, key: PartitionKey, is_rewriting: bool) {
+    debug_assert!(!table.stale.contains(cx.node, key), "retention runs on a stale replica");
     if maybe_checkpoint_start(table, cx.node, key) {
         return;
     }

@@ -313,3 +313,17 @@ fn dead_letters_survive_a_long_outage_while_the_backlog_is_not_full() {
     rig.pass(5_000);
     assert_eq!((written(&mut rig).len(), stored(&mut rig)), (5, "0 0-4:4x1".to_owned()));
 }
+
+#[test]
+fn dead_letter_topic_that_is_enabled_among_many_config_changes_is_used_at_once() {
+    let mut rig = started(&[]);
+    configure(&mut rig, "errors.deadletterqueue.topic.name", "dlq.g");
+    rig.topic("dlq.g", LETTERS, 1);
+    crate::stale_configs::add_other_topics(&mut rig);
+    produce_with(&mut rig, 0, BatchBuilder::new(Offset(0)), 1, 7);
+    let mut member = Member::new(&mut rig, "a");
+    assert_eq!(member.fetch(&mut rig), "0-0");
+    crate::stale_configs::set_among_many(&mut rig, "dlq.g", "errors.deadletterqueue.group.enable", "true");
+    assert_eq!(member.acknowledge(&mut rig, &[(0, 0, &[REJECT])]), 0);
+    assert_eq!(written(&mut rig), ["- 0 t 0 0 g 1 Offset rejected by client."]);
+}

@@ -107,6 +107,9 @@ impl Audit {
             if shard.heavy_partitions_count() > 0 {
                 self.mark("a heavy partition is fetched separately");
             }
+            if shard.deferred_counts().alter_partition_steps > 0 {
+                self.mark("an AlterPartition response is applied in steps");
+            }
         } else if core == node.shards() {
             self.quorum_turn(hosts, number);
         }

@@ -129,6 +129,7 @@ impl Cleaner {
         is_moving: impl Fn(PartitionKey) -> bool,
     ) {
         let Some(key) = self.on_permit(cx.node, from, permit) else { return };
+        debug_assert!(!table.stale.contains(cx.node, key), "the cleaner starts on a stale replica");
         let is_free = !table.are_closing() && !is_moving(key);
         let partition = table.entries.get_mut(&key).and_then(Entry::open).filter(|_| is_free);
         if let Some(cleaning) = self.start(cx.now, cx.node, partition, &mut Rng::new(table.rng.next_u64())) {
@@ -140,6 +141,7 @@ impl Cleaner {
     /// A step of a compaction has ended.
     pub fn on_cleaned(&mut self, cx: &mut Cx<'_>, table: &mut Table, token: Token, step: CleanerStep) {
         let Some((key, _)) = table.end(token) else { return };
+        debug_assert!(!table.stale.contains(cx.node, key), "the cleaner continues on a stale replica");
         let is_running = !table.are_closing();
         let partition = table.entries.get_mut(&key).and_then(Entry::open).filter(|_| is_running);
         let dir = partition.as_ref().map(|partition| partition.dir);

@@ -84,6 +84,11 @@ impl Cleaner {
         self.running.contains_key(&key)
     }
 
+    /// The log that the next permit is for.
+    pub fn next_candidate(&self) -> Option<PartitionKey> {
+        self.candidates.first().map(|(_, key)| *key)
+    }
+
     /// A round over all partitions begins.
     pub fn begin_round(&mut self, now: Now) {
         self.report.looked_at = Some(now.wall);

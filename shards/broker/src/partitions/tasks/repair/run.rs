@@ -194,12 +194,15 @@ impl Repairs {
         self.runs.insert(key, run);
     }
 
+    /// The log whose repair has this fetch in flight.
+    pub fn fetcher_of(&self, token: Token) -> Option<PartitionKey> {
+        self.runs.iter().find(|(_, run)| run.in_flight == Some(InFlight::Fetch(token))).map(|(key, _)| *key)
+    }
+
     /// Handles another replica's response, or with `None` the failure of the fetch.
     pub fn on_response(&mut self, cx: &mut Cx<'_>, table: &mut Table, token: Token, body: Option<&[u8]>) {
-        let mut runs = self.runs.iter_mut();
-        let Some((&key, run)) = runs.find(|(_, run)| run.in_flight == Some(InFlight::Fetch(token))) else {
-            return;
-        };
+        let Some(key) = self.fetcher_of(token) else { return };
+        let run = self.runs.get_mut(&key).expect("it was found there");
         run.in_flight = None;
         let response = body.and_then(|body| peers::read::<FetchRequest<'_>>(body).ok());
         let data = response.as_ref().and_then(|it| it.responses.first()?.partitions.first());

@@ -52,6 +52,7 @@ impl Partition {
 }
 
 pub(super) fn check_start(cx: &mut Cx<'_>, table: &mut Table, key: PartitionKey) -> StartCheck {
+    debug_assert!(!table.stale.contains(cx.node, key), "a repair moves the start of a stale replica");
     let is_cleaning = table.compactions.contains(&key);
     let Some(partition) = table.get(key) else { return StartCheck::default() };
     let Some(end) = partition.log.removed_end() else { return StartCheck::default() };
