@@ -170,6 +170,7 @@ subjects! {
     Timer::PacedMessages => Scenario("wide_transaction_commits"),
     Timer::Request(_) => Scenario("all_consumers_time_out"),
     Timer::WideFetch(_) => Scenario("fetch_of_all_partitions"),
+    Timer::WideProduce(_) => Scenario("produce_to_all_partitions"),
     Timer::WideRequests => Scenario("end_offsets_of_all_partitions"),
     Timer::AutoCreate => Scenario("unknown_topics_are_created_automatically"),
     Timer::FetchResponse(_) => Scenario("leader_sends_records_of_all_partitions"),

@@ -246,7 +246,11 @@ impl Shard {
             JobResult::Encoded(request, result) => self.wake(now, request, Wake::Encoded(result), effects),
             JobResult::NewSession(request, built) => {
                 let (requests, mut turn) = self.requests(now, effects);
-                requests.on_session_built(&mut turn, request, built);
+                requests.on_session_ready(&mut turn, request, Wake::NewSession(built));
+            }
+            JobResult::PeerRequest(token, encoded) => {
+                let (peer, request) = *encoded;
+                effects.push(Effect::PeerRequest { token, peer, request: Box::new(request) });
             }
             JobResult::ForwardChecked(request, passed) => {
                 let (requests, mut turn) = self.requests(now, effects);

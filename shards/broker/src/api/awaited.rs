@@ -110,8 +110,8 @@ impl Wait {
             Self::Groups(_) | Self::ShareOffsets(_) => Some(Awaited::GroupCoordinator),
             Self::Stream(stream) => (stream.reader.unsent > 0).then_some(Awaited::Client),
             Self::Forward(_) | Self::ProducerId(_) | Self::CoordinatorTopic(_) => Some(Awaited::Controller),
-            Self::Session(..) | Self::Alteration(..) | Self::Body(_) => None,
-            Self::Subscription(..) | Self::Pushed(_) | Self::ReadOnlyQueue(..) => None,
+            Self::Session(..) | Self::Listed(_) | Self::Alteration(..) | Self::Body(_) => None,
+            Self::Planning(_) | Self::Subscription(..) | Self::Pushed(_) | Self::ReadOnlyQueue(..) => None,
         };
         if let Some(awaited) = awaited {
             trace.on_waited(awaited, from, deadline, now);

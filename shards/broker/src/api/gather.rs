@@ -177,8 +177,9 @@ impl Gather {
         // A hash collision is a harmless false positive: the caller then compares exactly.
         let repeats = self.topics().any(|(name, id, entries)| {
             let topic = hasher.hash_one((name, id));
+            let is_ascending = entries.is_sorted_by(|one, next| one.partition < next.partition);
             !seen.insert((topic, i32::MIN))
-                || entries.iter().any(|entry| !seen.insert((topic, entry.partition)))
+                || (!is_ascending && entries.iter().any(|entry| !seen.insert((topic, entry.partition))))
         });
         self.repeats = repeats;
     }

@@ -129,6 +129,8 @@ pub struct Scratch {
     pub fetched: Map<(u64, i32), u32>,
     /// The entries of a follower's fetch that are about to be read.
     pub awake_entries: Vec<u32>,
+    /// The topics that steps have authorized for the fetch that starts, by their numbers in its session.
+    pub authorized: Set<u64>,
     /// The session that a job has built for the fetch that starts.
     pub new_session: Option<Box<NewSession>>,
 }

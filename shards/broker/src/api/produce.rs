@@ -18,14 +18,16 @@
 //! beforehand, and the broker verifies that (`transaction.partition.verification.enable`). A request with
 //! transactional batches of two producers is rejected as a whole.
 
+pub mod wide;
+
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes, BytesMut};
-use protocol::client::produce::{NodeEndpoint, ProduceRequest, ProduceRequestView};
+use protocol::client::produce::{NodeEndpoint, ProduceRequest, ProduceRequestView, TopicProduceData};
 use protocol::compress::{Codec, Scratch};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::records::{self, BatchSummary, BatchView, Reject, Rewrite, ValidateRules};
-use protocol::wire::{DecodeError, EncodeError, Reader};
+use protocol::wire::{EncodeError, Reader, Str};
 use protocol::writers::{ProducePartitionEntry, ProduceResponseWriter};
 use protocol::{ErrorCode, Map, PartitionIndex, Set, Uuid};
 use storage::batch::BatchInfo;
@@ -33,7 +35,6 @@ use storage::batch::BatchInfo;
 use super::{Cx, Outcome};
 use crate::api::gather::{Gather, GatherEntry};
 use crate::api::leaders::Leaders;
-use crate::messages::client::Client;
 use crate::messages::ids::PartitionKey;
 use crate::messages::job::{JobResult, ValidatedBatch};
 use crate::messages::partition::{PartitionRequest, ShardResponse, Transactional};
@@ -44,6 +45,7 @@ use crate::partitions;
 use crate::partitions::partition::error_response;
 
 /// A batch that has been located in the request but not yet dispatched.
+#[derive(Clone)]
 pub struct PlannedBatch {
     entry: u32,
     key: PartitionKey,
@@ -52,6 +54,14 @@ pub struct PlannedBatch {
     len: usize,
     rules: ValidateRules,
     metrics_slot: TopicSlot,
+}
+
+/// What the topics of a request share while they are planned.
+struct Planner {
+    may_transact: bool,
+    is_admin: bool,
+    /// A batch is transactional, although the request has no authorized transactional id.
+    is_unauthorized: bool,
 }
 
 /// Internal topics, to which only the broker and `ADMIN_CLIENT` may write.
@@ -63,17 +73,29 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     if !cx.node.stale_topics.is_empty() {
         refresh_configs(cx, &body);
     }
+    let Ok(request) = ProduceRequestView::decode(&mut Reader::new(&body), cx.head.version) else {
+        return Outcome::MALFORMED;
+    };
     let mut gather = cx.waiting.gather(cx.head, finish);
+    gather.acks = request.acks;
+    gather.timeout_ms = request.timeout_ms;
+    if wide::is_wide(cx.node, request.topic_data.len()) {
+        return wide::start(cx, body, gather);
+    }
     let mut planned = std::mem::take(&mut cx.scratch.produce);
     planned.clear();
-    if plan(cx, &body, &mut gather, &mut planned).is_err() {
-        cx.scratch.produce = planned;
-        return Outcome::MALFORMED;
+    let mut planner = Planner::new(cx, request.transactional_id);
+    for topic in request.topic_data {
+        let partitions = topic.partition_data.iter().map(|partition| (partition.index, partition.records));
+        planner.plan_topic(cx, (topic.name, topic.topic_id), partitions, &body, &mut gather, &mut planned);
     }
-    cx.is_exclusive |= !cx.node.identity.shared.kafka_followers.is_unused()
-        && gather.acks == -1
-        && has_kafka_follower(cx.node, &planned);
-    dispatch(cx, body, &mut gather, &planned);
+    planner.end(cx, request.transactional_id, &body, &mut gather, &mut planned);
+    cx.is_exclusive |= has_kafka_follower(cx.node, &gather, &planned);
+    if wide::is_wide(cx.node, planned.len()) {
+        wide::dispatch(cx, body, &mut gather, planned.clone());
+    } else {
+        dispatch(cx, body, &mut gather, &planned);
+    }
     cx.scratch.produce = planned;
     cx.wait_for(gather)
 }
@@ -83,97 +105,111 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 fn refresh_configs(cx: &mut Cx<'_>, body: &[u8]) {
     // A second user of the view would keep its decoder from being inlined into every Produce.
     let Ok(request) = ProduceRequest::decode(&mut Reader::new(body), cx.head.version) else { return };
-    for topic in request.topic_data {
-        let id = cx.node.topic_named(&topic.name).map_or(topic.topic_id, |known| known.id);
-        let partitions_cx = &mut partitions::cx::Cx { now: cx.now, node: cx.node, effects: cx.effects };
-        cx.partitions.refresh_config(partitions_cx, id);
+    // The steps of a wide request do so topic by topic.
+    if !wide::is_wide(cx.node, request.topic_data.len()) {
+        request.topic_data.iter().for_each(|topic| refresh_config(cx, topic));
     }
 }
 
-/// Decodes and authorizes the request. Adds every partition to `gather`, and the accepted batches to
-/// `planned`.
-fn plan(
-    cx: &mut Cx<'_>,
-    body: &[u8],
-    gather: &mut Gather,
-    planned: &mut Vec<PlannedBatch>,
-) -> Result<(), DecodeError> {
-    let request = ProduceRequestView::decode(&mut Reader::new(body), cx.head.version)?;
-    gather.acks = request.acks;
-    gather.timeout_ms = request.timeout_ms;
-    let client = &mut *cx.client;
-    let node = &*cx.node;
-    let writes =
-        |client: &Client, resource, name: &str| client.allows(node, AclOperation::Write, resource, name);
-    let id = request.transactional_id;
-    let may_transact = id.is_some_and(|id| writes(client, ResourceType::TransactionalId, &id.to_lossy()));
-    let mut is_unauthorized = false;
-    let admin = client.id == ADMIN_CLIENT;
-    for topic in request.topic_data {
-        let known = if cx.head.version >= 13 {
-            node.topic(topic.topic_id)
+fn refresh_config(cx: &mut Cx<'_>, topic: &TopicProduceData<'_>) {
+    let id = cx.node.topic_named(&topic.name).map_or(topic.topic_id, |known| known.id);
+    let partitions_cx = &mut partitions::cx::Cx { now: cx.now, node: cx.node, effects: cx.effects };
+    cx.partitions.refresh_config(partitions_cx, id);
+}
+
+impl Planner {
+    /// For a request with this transactional id.
+    #[inline(always)]
+    fn new(cx: &Cx<'_>, id: Option<Str<'_>>) -> Self {
+        let may_transact = id.is_some_and(|id| {
+            cx.client.allows(cx.node, AclOperation::Write, ResourceType::TransactionalId, &id.to_lossy())
+        });
+        Self { may_transact, is_admin: cx.client.id == ADMIN_CLIENT, is_unauthorized: false }
+    }
+
+    /// Authorizes a topic. Adds every partition to `gather`, and the accepted batches to `planned`.
+    #[inline(always)]
+    fn plan_topic<'a>(
+        &mut self,
+        cx: &mut Cx<'_>,
+        (name, id): (Str<'_>, Uuid),
+        partitions: impl Iterator<Item = (i32, Option<&'a [u8]>)>,
+        body: &[u8],
+        gather: &mut Gather,
+        planned: &mut Vec<PlannedBatch>,
+    ) {
+        let node = &*cx.node;
+        let version = cx.head.version;
+        let known = if version >= 13 {
+            node.topic(id)
         } else {
-            topic.name.to_str().and_then(|name| node.topic_named(name))
+            name.to_str().and_then(|name| node.topic_named(name))
         };
-        let name = topic.name.to_lossy();
-        gather.topic(&name, topic.topic_id);
+        let name = name.to_lossy();
+        gather.topic(&name, id);
         let denied = match known {
-            Some(known) => !client.allows_write(node, known),
-            None => cx.head.version < 13 && !writes(client, ResourceType::Topic, &name),
+            Some(known) => !cx.client.allows_write(node, known),
+            None => version < 13 && !cx.client.allows(node, AclOperation::Write, ResourceType::Topic, &name),
         };
-        for partition in topic.partition_data {
-            let entry = gather.add_entry(partition.index);
-            is_unauthorized |= !may_transact && partition.records.is_some_and(is_transactional);
+        for (index, records) in partitions {
+            let entry = gather.add_entry(index);
+            self.is_unauthorized |= !self.may_transact && records.is_some_and(is_transactional);
             let partition_error = match denied {
                 true => Some(ErrorCode::TopicAuthorizationFailed),
-                false => partition_error(known, cx.head.version, partition.index, &request, admin),
+                false => partition_error(known, version, index, gather.acks, self.is_admin),
             };
+            let partition = PartitionIndex(index);
             if let Some(code) = partition_error {
                 if let ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId = code {
-                    let index = PartitionIndex(partition.index);
-                    let records = partition.records.unwrap_or_default();
-                    cx.waiting.unknown_partitions.on_rejected(
-                        cx.now.mono,
-                        &name,
-                        topic.topic_id,
-                        index,
-                        records,
-                    );
+                    let records = records.unwrap_or_default();
+                    cx.waiting.unknown_partitions.on_rejected(cx.now.mono, &name, id, partition, records);
                 }
                 gather.fill(entry, error_response(code, None));
                 continue;
             }
             let known = known.expect("an unknown topic was rejected above");
-            let Some(records) = partition.records else {
+            let Some(records) = records else {
                 gather.fill(entry, error_response(ErrorCode::InvalidRecord, None));
                 continue;
             };
             // If its response is lost, the retry is stored twice.
-            cx.is_exclusive |= lacks_producer_id(records) && request.acks != 0;
+            cx.is_exclusive |= lacks_producer_id(records) && gather.acks != 0;
             planned.push(PlannedBatch {
                 entry,
-                key: PartitionKey { topic: known.id, partition: PartitionIndex(partition.index) },
+                key: PartitionKey { topic: known.id, partition },
                 at: records.as_ptr() as usize - body.as_ptr() as usize,
                 len: records.len(),
-                rules: ValidateRules { produce_version: cx.head.version, now: cx.now.wall, ..known.rules },
+                rules: ValidateRules { produce_version: version, now: cx.now.wall, ..known.rules },
                 metrics_slot: known.metrics_slot,
             });
         }
     }
-    if let Some(id) = id {
-        gather.transaction = Some(with_partitions(cx.client.transaction(id, cx.head.version), body, planned));
-        if names_two_producers(body, planned) {
-            planned.clear();
-            gather.refill(|| error_response(ErrorCode::InvalidProducerIdMapping, None));
+
+    /// Applies the rules for the whole request, after its last topic. `id` is its transactional id.
+    #[inline(always)]
+    fn end(
+        self,
+        cx: &mut Cx<'_>,
+        id: Option<Str<'_>>,
+        body: &[u8],
+        gather: &mut Gather,
+        planned: &mut Vec<PlannedBatch>,
+    ) {
+        if let Some(id) = id {
+            gather.transaction =
+                Some(with_partitions(cx.client.transaction(id, cx.head.version), body, planned));
+            if names_two_producers(body, planned) {
+                planned.clear();
+                gather.refill(|| error_response(ErrorCode::InvalidProducerIdMapping, None));
+            }
         }
+        if self.is_unauthorized {
+            // Kafka fails the whole request if it has a transactional batch and no authorized id for it.
+            planned.clear();
+            gather.refill(|| error_response(ErrorCode::TransactionalIdAuthorizationFailed, None));
+        }
+        gather.note_repeats(&mut cx.scratch.seen);
     }
-    if is_unauthorized {
-        // Kafka fails the whole request if it has a transactional batch and no authorized transactional id.
-        planned.clear();
-        gather.refill(|| error_response(ErrorCode::TransactionalIdAuthorizationFailed, None));
-    }
-    gather.note_repeats(&mut cx.scratch.seen);
-    Ok(())
 }
 
 /// Lists the partitions of a request that adds several to its transaction, so that the coordinator adds them
@@ -194,8 +230,13 @@ fn with_partitions(
 
 /// Whether Kafka may succeed this leader. It remembers only an idempotent producer's last five batches, and
 /// those that the producer sends to it before the retries would displace the pipelined ones.
+#[inline(always)]
+fn has_kafka_follower(node: &Node, gather: &Gather, planned: &[PlannedBatch]) -> bool {
+    !node.identity.shared.kafka_followers.is_unused() && gather.acks == -1 && has_kafka_replica(node, planned)
+}
+
 #[inline(never)]
-fn has_kafka_follower(node: &Node, planned: &[PlannedBatch]) -> bool {
+fn has_kafka_replica(node: &Node, planned: &[PlannedBatch]) -> bool {
     let mut partitions = planned.iter().filter_map(|it| node.image.partition(it.key.topic, it.key.partition));
     partitions.any(|partition| node.identity.shared.kafka_followers.contains_any(&partition.replicas))
 }
@@ -212,6 +253,7 @@ fn is_transactional(records: &[u8]) -> bool {
 }
 
 /// Whether the transactional batches have more than one producer id or epoch.
+#[inline(always)]
 fn names_two_producers(body: &[u8], planned: &[PlannedBatch]) -> bool {
     let batches = planned.iter().filter_map(|it| BatchView::parse(&body[it.at..it.at + it.len]).ok());
     let mut producers = batches
@@ -221,11 +263,12 @@ fn names_two_producers(body: &[u8], planned: &[PlannedBatch]) -> bool {
     producers.any(|other| Some(other) != first)
 }
 
+#[inline(always)]
 fn partition_error(
     known: Option<&Arc<TopicEntry>>,
     version: i16,
     partition: i32,
-    request: &ProduceRequestView<'_>,
+    acks: i16,
     admin: bool,
 ) -> Option<ErrorCode> {
     let Some(known) = known else {
@@ -238,7 +281,7 @@ fn partition_error(
     if partition < 0 || partition >= known.partitions {
         return Some(ErrorCode::UnknownTopicOrPartition);
     }
-    if !(-1..=1).contains(&request.acks) {
+    if !(-1..=1).contains(&acks) {
         return Some(ErrorCode::InvalidRequiredAcks);
     }
     if !admin && INTERNAL.contains(&&*known.name) {
@@ -257,7 +300,7 @@ const HEAVY_FAST_BYTES: usize = 64 << 10;
 const INLINE_DECOMPRESSED_SIZE_MAX: u64 = 512 << 10;
 
 /// A request is validated inline until its batches have cost as much as this many uncompressed bytes, about
-/// 0.2 ms. One job validates the others, and all batches of a request for hundreds of partitions.
+/// 0.2 ms. One job validates the others.
 const INLINE_COST_MAX: usize = 2 << 20;
 /// How many uncompressed bytes a compressed one counts for.
 const COMPRESSED_COST: usize = 16;
@@ -265,9 +308,7 @@ const COMPRESSED_COST: usize = 16;
 /// Splits the body into batches, validates each and sends it to its owning shard.
 fn dispatch(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &[PlannedBatch]) {
     let mut consumed = 0;
-    // The job's batches return in steps if they are many (`requests/wakeups.rs`).
-    let is_wide = planned.len() > cx.node.identity.slices.inline_entries_count;
-    let mut inline_cost = if is_wide { INLINE_COST_MAX + 1 } else { 0 };
+    let mut inline_cost = 0;
     let mut rest = Vec::new();
     let last_of = gather.repeats.then(|| -> Map<PartitionKey, u32> {
         planned.iter().map(|planned| (planned.key, planned.entry)).collect()

@@ -31,7 +31,7 @@ use crate::messages::audit::Decisions;
 use crate::messages::client::Client;
 use crate::messages::coordinator::CheckedRequest;
 use crate::messages::effect::Effects;
-use crate::messages::fetch_session::{NewSession, SessionTransfer};
+use crate::messages::fetch_session::SessionTransfer;
 use crate::messages::ids::{ConnId, CoreId, Issuer, RequestRef, Requester, RequesterKind, Token};
 use crate::messages::io::IoResult;
 use crate::messages::mesh::Mesh;
@@ -233,7 +233,7 @@ impl Requests {
         let (Some(window), Some(request)) = (window, self.connections.current(conn)) else { return };
         let is_due = match self.shared.waiting.get(request) {
             Some(Wait::Window(.., at)) => window.next_start() < *at || *at <= turn.now.mono,
-            Some(Wait::Fetch(_)) => !window.is_open(),
+            Some(Wait::Listed(_) | Wait::Fetch(_)) => !window.is_open(),
             _ => false,
         };
         if is_due {
@@ -250,7 +250,7 @@ impl Requests {
         let is_fetch = |request: &RequestRef| {
             matches!(
                 self.shared.waiting.get(*request),
-                Some(Wait::Fetch(_) | Wait::Share(_) | Wait::Window(..))
+                Some(Wait::Listed(_) | Wait::Fetch(_) | Wait::Share(_) | Wait::Window(..))
             )
         };
         if let Some(request) = self.connections.current(conn).filter(is_fetch) {
@@ -258,9 +258,10 @@ impl Requests {
         }
     }
 
-    /// Starts the fetch whose session a job has built. It does not wait if its client has left meanwhile.
-    pub fn on_session_built(&mut self, turn: &mut Turn<'_>, request: RequestRef, built: Box<NewSession>) {
-        self.wake(turn, request, Wake::NewSession(built));
+    /// Starts a fetch that has waited for its session, from a job or from another shard. It does not wait for
+    /// records if its client has left meanwhile.
+    pub fn on_session_ready(&mut self, turn: &mut Turn<'_>, request: RequestRef, wake: Wake) {
+        self.wake(turn, request, wake);
         if self.connections.is_input_closed(request.conn) {
             self.wake(turn, request, Wake::Expedite);
         }
@@ -363,9 +364,31 @@ impl Requests {
     pub fn continue_wide(&mut self, turn: &mut Turn<'_>) {
         match self.shared.waiting.wide.begin_step() {
             Some(request) if self.shared.waiting.has(request) => self.wake(turn, request, Wake::Step),
-            _ => turn.effects.free(self.shared.waiting.wide.abandon_first()),
+            _ => self.shared.waiting.wide.step_abandoned(turn.node, turn.effects),
         }
         self.shared.waiting.wide.maybe_schedule(turn.node);
+    }
+
+    /// One step of a Produce that is being planned. It holds its connection like a batch in a job.
+    pub fn continue_produce(&mut self, turn: &mut Turn<'_>, request: RequestRef) {
+        let Some(Wait::Planning(planning)) = self.shared.waiting.remove(request) else {
+            unreachable!("only its steps end the planning of a Produce");
+        };
+        self.connections.on_validated(request.conn);
+        let in_flight = self.connections.in_flight(request).expect("a Produce outlives its connection");
+        let mut cx = self.shared.cx(turn, in_flight, request, planning.gather.head);
+        cx.trace.resumed = cx.now.mono;
+        let outcome = planning.step(&mut cx);
+        let validating = cx.validating;
+        if cx.is_exclusive {
+            self.connections.make_exclusive(request.conn, turn.effects);
+        }
+        if validating > 0 {
+            return self.connections.validating(request.conn, validating);
+        }
+        turn.node.metrics.resumed(ApiKey::Produce);
+        self.conclude(turn, request, outcome);
+        self.pump(turn, request.conn);
     }
 
     /// Continues a large request for a coordinator after its job.
@@ -461,7 +484,7 @@ impl Requests {
             }
             SessionTransfer::BorrowResponse { request, id, session } => {
                 if matches!(self.shared.waiting.get(request), Some(Wait::Session(..))) {
-                    self.wake(turn, request, Wake::Session(id, session));
+                    self.on_session_ready(turn, request, Wake::Session(id, session));
                 } else if let Ok(session) = session {
                     // The request is no longer pending.
                     turn.node.send(from, Mesh::FetchSession(SessionTransfer::Return { id, session }));

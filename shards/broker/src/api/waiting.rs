@@ -7,6 +7,7 @@ use bytes::{Bytes, BytesMut};
 use protocol::{EncodeError, ErrorCode, Map, Mono};
 
 use crate::api::alter_configs::{self, Alteration};
+use crate::api::fetch::listed::Listed;
 use crate::api::fetch::reader::ColdMemory;
 use crate::api::fetch::stream::{self, Stream};
 use crate::api::fetch::wait::{FetchEntry, FetchWait};
@@ -15,7 +16,7 @@ use crate::api::gather::{Finish, Gather};
 use crate::api::groups::checked;
 use crate::api::groups::share_offsets::{self, Lookup};
 use crate::api::groups::sliced::{self, Sliced};
-use crate::api::produce;
+use crate::api::produce::{self, wide::Planning};
 use crate::api::read_only::{self, ReadOnlyQueue};
 use crate::api::share::ShareWait;
 use crate::api::telemetry;
@@ -41,12 +42,16 @@ use crate::messages::timer::{Timer, Wheel};
 pub enum Wait {
     /// The results of its partitions.
     Gather(Box<Gather>),
+    /// The step for the next topics of a Produce.
+    Planning(Box<Planning>),
     /// The coordinators of a slice of its groups, or the step for the next slice.
     Groups(Box<Sliced>),
     /// The coordinators and partition leaders of a DescribeShareGroupOffsets.
     ShareOffsets(Box<Lookup>),
     /// The step for the next slice of its transactional ids.
     Transactions(Box<Spread>),
+    /// The step for the next of the partitions that a Fetch lists.
+    Listed(Box<Listed>),
     /// Enough records, or its timeout.
     Fetch(Box<FetchWait>),
     /// Its share session, its acknowledgements, or records.
@@ -133,9 +138,11 @@ impl Wait {
     pub fn head(&self) -> RequestHead {
         match self {
             Self::Gather(gather) => gather.head,
+            Self::Planning(planning) => planning.gather.head,
             Self::Groups(sliced) => sliced.head,
             Self::ShareOffsets(lookup) => lookup.head,
             Self::Transactions(spread) => spread.gather.head,
+            Self::Listed(listed) => listed.fetch.head,
             Self::Fetch(fetch) => fetch.head,
             Self::Stream(stream) => stream.head,
             Self::Share(share) => share.head,
@@ -230,6 +237,11 @@ impl Wait {
             (Self::ShareOffsets(lookup), Wake::Due) => share_offsets::send_slice(cx, lookup),
             (Self::ShareOffsets(lookup), Wake::Peer(result)) => {
                 share_offsets::on_peer_response(cx, lookup, result)
+            }
+            (Self::Listed(listed), Wake::Step) => listed.step(cx),
+            (Self::Listed(mut listed), Wake::Expedite) => {
+                listed.expedite(cx.now.mono);
+                cx.wait(Self::Listed(listed))
             }
             (Self::Fetch(fetch), Wake::Complete | Wake::Due) => fetch::proceed(cx, fetch),
             (Self::Fetch(fetch), Wake::Fired(row)) => fetch::retry_partition(cx, fetch, row),
@@ -405,7 +417,7 @@ impl Waiting {
     }
 
     /// Returns an empty fetch, from the pool if possible.
-    #[inline]
+    #[inline(always)]
     pub fn fetch(&mut self, head: RequestHead) -> Box<FetchWait> {
         match self.spare_fetches.pop() {
             Some(mut fetch) => {
@@ -417,6 +429,7 @@ impl Waiting {
     }
 
     /// Charges a fetch to the memory budget until it ends. Returns whether it may wait.
+    #[inline(always)]
     pub fn admit(&mut self, fetch: &mut FetchWait) -> bool {
         if fetch.is_small() {
             return true;

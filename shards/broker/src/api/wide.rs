@@ -7,29 +7,37 @@
 //! Invariants:
 //! - A shard plans and sends one wide request at a time, in arrival order, which bounds the memory of plans.
 //! - A gather has entries only for the items that were sent, so each without a result is in flight.
+//! - As in Kafka, a request that changes partitions is sent to its end even if its connection is reset. Not
+//!   so if the watchdog has closed the connection, since its client has long gone on elsewhere.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use bytes::BytesMut;
 use coordinator::Request;
-use coordinator::messages::Client as GroupClient;
-use protocol::{Message, PartitionIndex, Uuid};
+use coordinator::messages::{Client as GroupClient, Marker};
+use protocol::{ApiKey, Message, PartitionIndex, Uuid};
 
 use super::gather::{Finish, Gather};
 use super::read_only::{self, ReadCx};
 use super::waiting::Wait;
 use super::{Cx, Outcome};
 use crate::coordinators;
+use crate::messages::client::Client;
+use crate::messages::effect::Effects;
 use crate::messages::ids::{CoreId, PartitionKey, RequestRef, Requester};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::mesh::Mesh;
 use crate::messages::plan::{Plan, PlanError, PlanItem, Planned};
+use crate::messages::request_head::RequestHead;
 use crate::messages::timer::Timer;
-use crate::messages::usage::Access;
+use crate::messages::usage::{Access, Usage};
 use crate::node::Node;
 
 /// About the size of a partition in a request. A body is decoded in a job if it may have too many.
 pub const PARTITION_SIZE: usize = 16;
+/// The change of a partition with its file work costs as much as this many entries of `Slices`.
+const CHANGE_ENTRIES_COUNT: usize = 2;
 
 /// Decodes and authorizes a request body.
 pub trait Planner: FnOnce(&ReadCx<'_>, &[u8]) -> Result<Plan, PlanError> + Send + 'static {}
@@ -47,13 +55,20 @@ pub struct NamedTopic(Option<(Uuid, usize)>);
 /// A shard's wide requests that have items to send, oldest first. Some may have lost their connections.
 #[derive(Default)]
 pub struct WideRequests {
-    queue: VecDeque<(RequestRef, Stage)>,
+    queue: VecDeque<(Origin, Stage)>,
     /// The first request has a step or a job in flight.
     is_running: bool,
 }
 
+/// What a request keeps of its connection.
+struct Origin {
+    request: RequestRef,
+    head: RequestHead,
+    usage: Option<Arc<Usage>>,
+}
+
 enum Stage {
-    Unplanned(Box<dyn Planner>, BytesMut),
+    Unplanned(Box<dyn Planner>, BytesMut, Box<Client>),
     Planning,
     Sending(Plan),
     Failed(PlanError),
@@ -83,12 +98,48 @@ impl WideRequests {
     /// Begins a step. Returns the request that it is for.
     pub fn begin_step(&mut self) -> Option<RequestRef> {
         self.is_running = false;
-        self.queue.front().map(|(request, _)| *request)
+        self.queue.front().map(|(origin, _)| origin.request)
     }
 
-    /// Removes the first request, whose connection has closed. Returns what is left of it.
-    pub fn abandon_first(&mut self) -> impl Send + use<> {
-        self.queue.pop_front()
+    /// Takes the next step of the first request, whose connection has closed. Its results are dropped.
+    pub fn step_abandoned(&mut self, node: &mut Node, effects: &mut Effects) {
+        let Some((origin, stage)) = self.queue.pop_front() else { return };
+        let must_apply =
+            is_change(origin.head.key) && !origin.usage.as_ref().is_some_and(|usage| usage.is_cut());
+        let next = match stage {
+            Stage::Unplanned(planner, body, client) if must_apply => {
+                self.plan_in_job(node, effects, &origin, (planner, body, client))
+            }
+            Stage::Sending(mut plan) if must_apply && !plan.items.is_empty() => {
+                for _ in 0..node.identity.slices.step_count {
+                    let Some(item) = plan.items.pop_front() else { break };
+                    // The rows differ from each other, and from those that the gather has used.
+                    send_abandoned(node, &origin, u32::MAX - plan.items.len() as u32, item);
+                }
+                Stage::Sending(plan)
+            }
+            stage => return effects.free(stage),
+        };
+        self.queue.push_front((origin, next));
+    }
+
+    fn plan_in_job(
+        &mut self,
+        node: &mut Node,
+        effects: &mut Effects,
+        origin: &Origin,
+        (planner, body, client): (Box<dyn Planner>, BytesMut, Box<Client>),
+    ) -> Stage {
+        let request = origin.request;
+        let version = origin.head.version;
+        let listener = node.listener(client.listener).clone();
+        let node = node.snapshot();
+        self.is_running = true;
+        effects.job(JobQueue::Large, move |_| {
+            let plan = planner(&ReadCx { node: &node, client: &client, listener: &listener, version }, &body);
+            JobResult::Planned(request, Box::new(Planned { plan, decisions: node.audit.take() }))
+        });
+        Stage::Planning
     }
 
     /// Takes the result of the first request's job.
@@ -112,15 +163,19 @@ impl WideRequests {
 pub fn start(cx: &mut Cx<'_>, body: BytesMut, planner: impl Planner, finish: Finish) -> Outcome {
     let count_max = cx.node.identity.slices.inline_entries_count;
     if body.len() > count_max * PARTITION_SIZE {
-        return enqueue(cx, Stage::Unplanned(Box::new(planner), body), finish);
+        let stage = Stage::Unplanned(Box::new(planner), body, Box::new(cx.client.detached()));
+        return enqueue(cx, stage, finish);
     }
     let node = cx.node.snapshot();
     let listener = cx.node.listener(cx.client.listener);
     let plan = planner(&ReadCx { node: &node, client: cx.client, listener, version: cx.head.version }, &body);
     cx.node.audit.add(node.audit.take());
+    let item_entries_count = if is_change(cx.head.key) { CHANGE_ENTRIES_COUNT } else { 1 };
     match plan {
         Err(error) => close_for(error),
-        Ok(plan) if plan.items.len() > count_max => enqueue(cx, Stage::Sending(plan), finish),
+        Ok(plan) if plan.items.len() * item_entries_count > count_max => {
+            enqueue(cx, Stage::Sending(plan), finish)
+        }
         Ok(plan) => {
             let mut gather = cx.waiting.gather(cx.head, finish);
             plan.items.into_iter().for_each(|item| send(cx, &mut gather, item));
@@ -132,11 +187,10 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut, planner: impl Planner, finish: Fin
 /// Takes the next step of the first wide request.
 pub fn step(cx: &mut Cx<'_>, mut gather: Box<Gather>) -> Outcome {
     cx.node.metrics.deferred.wide_request_steps += 1;
-    let (request, stage) = cx.waiting.wide.queue.pop_front().expect("the step is for the first request");
+    let (origin, stage) = cx.waiting.wide.queue.pop_front().expect("the step is for the first request");
     let next = match stage {
-        Stage::Unplanned(planner, body) => {
-            plan_in_job(cx, planner, body);
-            Stage::Planning
+        Stage::Unplanned(planner, body, client) => {
+            cx.waiting.wide.plan_in_job(cx.node, cx.effects, &origin, (planner, body, client))
         }
         Stage::Planning => unreachable!("a request has no step while it has a job"),
         Stage::Failed(error) => return close_for(error),
@@ -150,7 +204,7 @@ pub fn step(cx: &mut Cx<'_>, mut gather: Box<Gather>) -> Outcome {
             Stage::Sending(plan)
         }
     };
-    cx.waiting.wide.queue.push_front((request, next));
+    cx.waiting.wide.queue.push_front((origin, next));
     cx.wait(Wait::Gather(gather))
 }
 
@@ -166,26 +220,18 @@ pub fn finish<R: Respond>(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     })
 }
 
+fn is_change(key: ApiKey) -> bool {
+    matches!(key, ApiKey::DeleteRecords | ApiKey::WriteTxnMarkers | ApiKey::AlterReplicaLogDirs)
+}
+
 #[cold]
 fn enqueue(cx: &mut Cx<'_>, stage: Stage, finish: Finish) -> Outcome {
     let mut gather = cx.waiting.gather(cx.head, finish);
     gather.hold();
-    cx.waiting.wide.queue.push_back((cx.request, stage));
+    let origin = Origin { request: cx.request, head: cx.head, usage: cx.client.usage.clone() };
+    cx.waiting.wide.queue.push_back((origin, stage));
     cx.waiting.wide.maybe_schedule(cx.node);
     cx.wait(Wait::Gather(gather))
-}
-
-fn plan_in_job(cx: &mut Cx<'_>, planner: Box<dyn Planner>, body: BytesMut) {
-    let request = cx.request;
-    let version = cx.head.version;
-    let node = cx.node.snapshot();
-    let client = cx.client.detached();
-    let listener = cx.node.listener(client.listener).clone();
-    cx.waiting.wide.is_running = true;
-    cx.effects.job(JobQueue::Large, move |_| {
-        let plan = planner(&ReadCx { node: &node, client: &client, listener: &listener, version }, &body);
-        JobResult::Planned(request, Box::new(Planned { plan, decisions: node.audit.take() }))
-    });
 }
 
 fn send(cx: &mut Cx<'_>, gather: &mut Gather, item: PlanItem) {
@@ -202,10 +248,9 @@ fn send(cx: &mut Cx<'_>, gather: &mut Gather, item: PlanItem) {
             }
         }
         PlanItem::GroupMarker(key, marker) => {
-            let client = GroupClient { version: cx.head.version, ..GroupClient::default() };
             let requester = Requester::row_of(cx.node.core, cx.request, gather.add_entry(key.partition.0));
             cx.client.record_use(key, Access::Repeatable);
-            coordinators::send_request(cx.node, requester, key, client, Request::WriteMarker(marker));
+            send_group_marker(cx.node, requester, cx.head.version, key, marker);
         }
         PlanItem::LogSizes(core, wanted) => {
             let row = gather.add_entry(i32::from(core.0));
@@ -213,12 +258,34 @@ fn send(cx: &mut Cx<'_>, gather: &mut Gather, item: PlanItem) {
                 gather.fill(row, result);
             }
         }
-        PlanItem::PreferLogDirs(preferred) => {
-            for core in (0..cx.node.identity.shards).map(CoreId) {
-                cx.node.send(core, Mesh::PreferLogDirs(preferred.clone()));
-            }
-        }
+        PlanItem::PreferLogDirs(preferred) => prefer_log_dirs(cx.node, &preferred),
         PlanItem::FromBroker => cx.on_broker_request(None),
+    }
+}
+
+/// Like [`send`], for a request that gets no response.
+fn send_abandoned(node: &mut Node, origin: &Origin, row: u32, item: PlanItem) {
+    let requester = Requester::row_of(node.core, origin.request, row);
+    match item {
+        PlanItem::Request(key, request) => {
+            node.send(node.identity.owner(key), Mesh::PartitionRequest { requester, key, request });
+        }
+        PlanItem::GroupMarker(key, marker) => {
+            send_group_marker(node, requester, origin.head.version, key, marker)
+        }
+        PlanItem::PreferLogDirs(preferred) => prefer_log_dirs(node, &preferred),
+        PlanItem::Topic(..) | PlanItem::Rejected(..) | PlanItem::LogSizes(..) | PlanItem::FromBroker => {}
+    }
+}
+
+fn send_group_marker(node: &mut Node, requester: Requester, version: i16, key: PartitionKey, marker: Marker) {
+    let client = GroupClient { version, ..GroupClient::default() };
+    coordinators::send_request(node, requester, key, client, Request::WriteMarker(marker));
+}
+
+fn prefer_log_dirs(node: &mut Node, preferred: &Arc<[(Arc<str>, i32, u16)]>) {
+    for core in (0..node.identity.shards).map(CoreId) {
+        node.send(core, Mesh::PreferLogDirs(Arc::clone(preferred)));
     }
 }
 

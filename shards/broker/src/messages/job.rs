@@ -24,7 +24,7 @@ use super::coordinator::{CheckedRequest, ComputedWork, DecodedGroups, LoadedChun
 use super::fetch_session::NewSession;
 use super::ids::{PartitionKey, RequestRef, Token};
 use super::io::IoResult;
-use super::peer::PeerRequest;
+use super::peer::{Peer, PeerRequest};
 use super::plan::Planned;
 use super::quorum::QuorumJobResult;
 use super::read_only::ReadOnlyResult;
@@ -88,6 +88,8 @@ pub enum JobResult {
     /// A large response was encoded.
     Encoded(RequestRef, Box<ReadOnlyResult>),
     NewSession(RequestRef, Box<NewSession>),
+    /// A large request is encoded, and is to be sent with this token.
+    PeerRequest(Token, Box<(Peer, PeerRequest)>),
     /// A large request was checked; `None` if it may not be forwarded unchanged.
     ForwardChecked(RequestRef, Option<Box<PeerRequest>>),
     /// A large request of this version for a coordinator was decoded and authorized; `None` if it is

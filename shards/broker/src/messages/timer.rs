@@ -69,11 +69,13 @@ pub enum Timer {
     Request(RequestRef),
     /// Continues a fetch of thousands of partitions.
     WideFetch(RequestRef),
+    /// Plans the next topics of a Produce that has hundreds.
+    WideProduce(RequestRef),
     /// Continues the oldest of the other requests for thousands of partitions.
     WideRequests,
     /// Requests the next of many topics that are to be created automatically.
     AutoCreate,
-    /// Continues to apply the leader's response to a replica fetch of thousands of partitions.
+    /// Continues a replica fetch of thousands of partitions: applies its response, or prepares the next.
     FetchResponse(Token),
     /// Delivers the next of many events for pending requests.
     Wakeups,

@@ -108,6 +108,7 @@ impl Partitions {
             | JobResult::Planned(..)
             | JobResult::Encoded(..)
             | JobResult::NewSession(..)
+            | JobResult::PeerRequest(..)
             | JobResult::ForwardChecked(..)
             | JobResult::CommitChecked(..)
             | JobResult::AuthorizedBody(..)
@@ -184,6 +185,7 @@ impl Partitions {
             | Timer::AlterPartitionResponse
             | Timer::StaleConfigs
             | Timer::WideFetch(_)
+            | Timer::WideProduce(_)
             | Timer::WideRequests
             | Timer::AutoCreate
             | Timer::FetchResponse(_)

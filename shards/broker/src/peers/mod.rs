@@ -33,18 +33,24 @@ pub fn send<'m, Q: Request<'m>>(
     client: Option<&Client>,
     effects: &mut Effects,
 ) -> Result<Token, EncodeError> {
+    let request = encode(request, client)?;
+    let token = node.token(issuer);
+    effects.push(Effect::PeerRequest { token, peer, request: Box::new(request) });
+    Ok(token)
+}
+
+/// The part of [`send`] that a job can do.
+#[inline(always)]
+pub fn encode<'m, Q: Request<'m>>(request: &Q, client: Option<&Client>) -> Result<PeerRequest, EncodeError> {
     // A follower's fetch of a few partitions then allocates once.
     let mut body = Vec::with_capacity(512);
     request.encode(&mut body, Q::MAX_VERSION)?;
-    let request = PeerRequest {
+    Ok(PeerRequest {
         key: Q::KEY.code(),
         version: Q::MAX_VERSION,
         body: Bytes::from(body),
         client: client.map(|client| Box::new(client.clone())),
-    };
-    let token = node.token(issuer);
-    effects.push(Effect::PeerRequest { token, peer, request: Box::new(request) });
-    Ok(token)
+    })
 }
 
 /// Decodes the response to a request from [`send`].

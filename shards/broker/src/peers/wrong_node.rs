@@ -84,6 +84,7 @@ impl Rejections {
         match result {
             // The Envelope was accepted. The errors within it are the client's.
             Ok(_) if request.client.is_some() => {}
+            Ok(body) if fetch_begins_with_success(request, body) == Some(true) => others_count = 2,
             Ok(body) => each_error_code(request, body, &mut |code| match REJECTIONS
                 .iter()
                 .find(|error| error.code() == code)
@@ -106,6 +107,23 @@ impl Rejections {
         }
         None
     }
+}
+
+/// Whether neither a Fetch response nor its first partition has an error. Its other partitions, which may be
+/// thousands, need not be decoded then. `None` for another API, a version without topic ids, or no partition.
+fn fetch_begins_with_success(request: &PeerRequest, body: &[u8]) -> Option<bool> {
+    if request.key != ApiKey::Fetch.code() || request.version < 13 {
+        return None;
+    }
+    let mut reader = Reader::new(body);
+    let _throttle_time_ms = reader.i32().ok()?;
+    let error_code = reader.i16().ok()?;
+    let _session_id = reader.i32().ok()?;
+    let _topics_count = reader.count_opt(true).ok()?.filter(|count| *count > 0)?;
+    let _topic_id = reader.uuid().ok()?;
+    let _partitions_count = reader.count_opt(true).ok()?.filter(|count| *count > 0)?;
+    let _partition_index = reader.i32().ok()?;
+    Some(error_code == 0 && reader.i16().ok()? == 0)
 }
 
 fn each_error_code(request: &PeerRequest, body: &[u8], visit: &mut dyn FnMut(i16)) {

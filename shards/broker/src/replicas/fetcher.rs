@@ -24,6 +24,7 @@ use super::session::Session;
 use super::weight::Weight;
 use super::{Backoff, error_of};
 use crate::messages::ids::{Issuer, PartitionKey, Token};
+use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::peer::Peer;
 use crate::messages::timer::Timer;
@@ -48,6 +49,8 @@ pub(super) const HAND_OVER_WAIT_MS_MAX: i64 = 25;
 pub(super) const BRIEF_WAIT_MS_MAX: i64 = 2;
 /// For this long a response shows that the leader accepts the bulk fetcher's connection.
 const CONNECTED_MS: i64 = 1_000;
+/// A partition's records with their write cost as much as this many entries of `Slices`.
+const APPEND_ENTRIES_COUNT: usize = 4;
 
 pub(super) enum Purpose {
     Tail,
@@ -77,6 +80,8 @@ pub(super) struct Fetcher {
     session: Session,
     /// Partitions to check before the next fetch: those with `is_dirty`, and removed ones.
     dirty: Vec<PartitionKey>,
+    /// The step of [`SentRequest::Deferred`] is running.
+    has_step: bool,
     /// Partitions that are not fetched until they are marked dirty.
     paused: BTreeSet<PartitionKey>,
     /// Partitions that are not fetched until the given time.
@@ -135,6 +140,8 @@ impl PartitionState {
 }
 
 enum SentRequest {
+    /// None yet: the next fetch waits for a step that checks some of many dirty partitions.
+    Deferred,
     Fetch,
     /// A full fetch of so many partitions that its response is applied in steps.
     WideFetch,
@@ -172,6 +179,7 @@ impl Fetcher {
             partitions: Map::default(),
             session: Session::default(),
             dirty: Vec::new(),
+            has_step: false,
             paused: BTreeSet::new(),
             backing_off: BTreeSet::new(),
             writing: Set::default(),
@@ -305,6 +313,10 @@ impl Fetcher {
             self.send_offset_for_leader_epoch(turn);
             return None;
         }
+        if self.dirty.len() > turn.node.identity.slices.inline_entries_count {
+            self.update_positions_in_steps(turn, sibling);
+            return None;
+        }
         while self.backing_off.first().is_some_and(|(until, _)| *until <= now) {
             self.dirty.extend(self.backing_off.pop_first().map(|(_, key)| key));
         }
@@ -349,16 +361,38 @@ impl Fetcher {
             wait_ms = wait_ms.min(HAND_OVER_WAIT_MS_MAX);
         }
         let wait_ms = turn.partitions.fetch_wait_ms(now, wait_ms as i32);
-        let Some(request) = self.session.request(turn.node, wait_ms) else { return backoff_end };
+        let inline_count = turn.node.identity.slices.inline_entries_count;
         let is_catch_up = matches!(self.purpose, Purpose::CatchUp(_));
-        let max_bytes = request.max_bytes.min(size_max);
-        let is_wide =
-            self.session.is_new() && self.session.len() > turn.node.identity.slices.inline_entries_count;
+        let is_wide = self.session.is_new() && self.session.len() * APPEND_ENTRIES_COUNT > inline_count;
         let may_pipeline = !is_wide && self.may_pipeline(turn, wait_ms_max);
-        let request = FetchRequest { max_bytes, is_catch_up, may_pipeline, ..request };
+        let complete = move |request: FetchRequest<'static>| {
+            let max_bytes = request.max_bytes.min(size_max);
+            FetchRequest { max_bytes, is_catch_up, may_pipeline, ..request }
+        };
+        let sent = if is_wide { SentRequest::WideFetch } else { SentRequest::Fetch };
+        if self.session.changes_count() > inline_count {
+            let Some(build) = self.session.request_in_job(turn.node, wait_ms) else { return backoff_end };
+            self.send_from_job(turn, move || complete(build()), sent);
+        } else {
+            let Some(request) = self.session.request(turn.node, wait_ms) else { return backoff_end };
+            self.send(turn, &complete(request), sent);
+        }
         self.may_wait = i64::from(wait_ms) > BRIEF_WAIT_MS_MAX;
-        self.send(turn, &request, if is_wide { SentRequest::WideFetch } else { SentRequest::Fetch });
         None
+    }
+
+    /// Checks some of the dirty partitions if this is a step, and waits for the next one.
+    #[cold]
+    fn update_positions_in_steps(&mut self, turn: &mut Turn<'_>, sibling: Sibling) {
+        if std::mem::take(&mut self.has_step) {
+            for _ in 0..turn.node.identity.slices.step_count {
+                let Some(key) = self.dirty.pop() else { break };
+                self.update_position(turn, key, sibling);
+            }
+        }
+        let token = turn.node.token(Issuer::Replicas);
+        self.in_flight = Some((token, SentRequest::Deferred));
+        turn.node.steps.push_back(Timer::FetchResponse(token));
     }
 
     /// The partitions that back off from a lasting error of their own.
@@ -367,13 +401,21 @@ impl Fetcher {
         states.filter(|state| state.backoff.failures >= Backoff::LASTING_COUNT).count()
     }
 
-    /// Applies the next partitions of the response to `token`, if this fetcher has it.
-    pub fn continue_response(&mut self, turn: &mut Turn<'_>, token: Token) {
-        if let Some((sent, SentRequest::Unapplied(unapplied))) = &self.in_flight
-            && *sent == token
-        {
-            self.on_response(turn, Some(&unapplied.body.clone()));
+    /// Takes the step for `token`, if this fetcher has it. Returns whether the step is left to
+    /// [`Self::maybe_send`].
+    pub fn step(&mut self, turn: &mut Turn<'_>, token: Token) -> bool {
+        match self.in_flight.as_ref().filter(|(sent, _)| *sent == token) {
+            Some((_, SentRequest::Unapplied(unapplied))) => {
+                self.on_response(turn, Some(&unapplied.body.clone()))
+            }
+            Some((_, SentRequest::Deferred)) => {
+                self.in_flight = None;
+                self.has_step = true;
+                return true;
+            }
+            _ => {}
         }
+        false
     }
 
     /// `body` is `None` if the request failed.
@@ -386,7 +428,7 @@ impl Fetcher {
             _ => None,
         };
         let result = self.on_fetched(turn, body, unapplied.as_mut().map(|(_, it)| &mut **it));
-        if let Some((token, rest)) = unapplied.filter(|(_, it)| !it.is_empty()) {
+        if let Some((token, rest)) = unapplied.filter(|(_, it)| result.is_ok() && !it.is_empty()) {
             self.in_flight = Some((token, SentRequest::Unapplied(rest)));
             return turn.node.steps.push_back(Timer::FetchResponse(token));
         }
@@ -486,6 +528,24 @@ impl Fetcher {
         self.in_flight = Some((send(turn, self.peer(), request), sent));
     }
 
+    /// The fetch is in flight from now on. Its job has the core's priority, since `acks=all` waits for it.
+    #[cold]
+    fn send_from_job(
+        &mut self,
+        turn: &mut Turn<'_>,
+        build: impl FnOnce() -> FetchRequest<'static> + Send + 'static,
+        sent: SentRequest,
+    ) {
+        assert!(self.pipeline.is_none(), "an ordinary request waits for the end of the pipeline");
+        let token = turn.node.token(Issuer::Replicas);
+        let peer = self.peer();
+        turn.effects.job(JobQueue::Compute, move |_| {
+            let request = peers::encode(&build(), None).expect("numbers can always be written");
+            JobResult::PeerRequest(token, Box::new((peer, request)))
+        });
+        self.in_flight = Some((token, sent));
+    }
+
     fn peer(&self) -> Peer {
         match self.purpose {
             Purpose::Tail => Peer::Broker(self.leader),
@@ -504,8 +564,9 @@ impl Fetcher {
         let body = body.ok_or(ErrorCode::NetworkException)?;
         let response = match &mut unapplied {
             Some(unapplied) => unapplied.next_part(body, turn.node.identity.slices.step_count),
-            None => peers::read::<FetchRequest<'_>>(body).map_err(|_| ErrorCode::CorruptMessage)?,
+            None => peers::read::<FetchRequest<'_>>(body),
         };
+        let response = response.map_err(|_| ErrorCode::CorruptMessage)?;
         let is_last = unapplied.is_none_or(|it| it.is_empty());
         if response.error_code != 0 {
             return Err(error_of(response.error_code));

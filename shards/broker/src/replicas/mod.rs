@@ -83,11 +83,13 @@ impl Replicas {
         }
     }
 
-    /// One step of a response for thousands of partitions.
+    /// One step of a fetch or a response for thousands of partitions.
     pub fn continue_response(&mut self, turn: &mut Turn<'_>, token: Token) {
         if !turn.partitions.table.are_closing() {
             self.is_dirty = true;
-            self.sources.values_mut().for_each(|source| source.continue_response(turn, token));
+            if self.sources.values_mut().any(|source| source.step(turn, token)) {
+                self.send_requests(turn);
+            }
         }
     }
 

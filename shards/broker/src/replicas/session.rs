@@ -67,6 +67,34 @@ impl Session {
 
     /// The next request, unless there is nothing to be fetched.
     pub fn request(&mut self, node: &Node, max_wait_ms: i32) -> Option<FetchRequest<'static>> {
+        let request = self.begin_request(node, max_wait_ms)?;
+        let served = self.last_served.filter(|_| self.epoch == 0);
+        let size_max = node.identity.config.fixed.replica_fetch_max_bytes;
+        Some(with_changes(request, &mut self.unsent, served, size_max))
+    }
+
+    /// At most so many partitions are in the next request.
+    pub fn changes_count(&self) -> usize {
+        if self.is_new() { self.len() } else { self.unsent.len() }
+    }
+
+    /// Like [`Self::request`], but leaves the lists of partitions to a job.
+    #[cold]
+    pub fn request_in_job(
+        &mut self,
+        node: &Node,
+        max_wait_ms: i32,
+    ) -> Option<impl FnOnce() -> FetchRequest<'static> + Send + use<>> {
+        let request = self.begin_request(node, max_wait_ms)?;
+        let served = self.last_served.filter(|_| self.epoch == 0);
+        let size_max = node.identity.config.fixed.replica_fetch_max_bytes;
+        let mut changes = std::mem::take(&mut self.unsent);
+        Some(move || with_changes(request, &mut changes, served, size_max))
+    }
+
+    /// The next request without its partitions, which are in `unsent` afterwards.
+    #[inline(always)]
+    fn begin_request(&mut self, node: &Node, max_wait_ms: i32) -> Option<FetchRequest<'static>> {
         if self.epoch == 0 || self.positions.is_empty() {
             self.unsent.clear();
             self.unsent.extend(self.positions.iter().map(|(key, (position, _))| (*key, Some(*position))));
@@ -75,53 +103,16 @@ impl Session {
             self.reset();
             return None;
         }
-        self.unsent.sort_by_key(|(key, _)| (u128::from_be_bytes(key.topic.0), key.partition));
-        // A full fetch begins after the last partition that got records.
-        if let Some(served) = self.last_served.filter(|_| self.epoch == 0) {
-            let count = self.unsent.partition_point(|(key, _)| *key <= served);
-            self.unsent.rotate_left(count);
-        }
-        self.unsent.dedup_by(|later, kept| {
-            let is_repeated = later.0 == kept.0;
-            if is_repeated {
-                kept.1 = later.1;
-            }
-            is_repeated
-        });
-        let is_removal = |(_, position): &mut (_, Option<_>)| position.is_none();
-        let forgotten = Vec::from_iter(self.unsent.extract_if(.., is_removal));
         let fixed = &node.identity.config.fixed;
-        let topics = by_topic(&self.unsent, |partition, position| {
-            let position = position.expect("removals were taken out");
-            FetchPartition {
-                partition,
-                current_leader_epoch: position.leader_epoch.0,
-                fetch_offset: position.offset.0,
-                last_fetched_epoch: position.last_epoch.0,
-                log_start_offset: position.log_start.0,
-                partition_max_bytes: fixed.replica_fetch_max_bytes,
-                high_watermark: position.hw.0,
-                ..Default::default()
-            }
-        });
-        let topics =
-            topics.map(|(topic_id, partitions)| FetchTopic { topic_id, partitions, ..Default::default() });
-        let gone = by_topic(&forgotten, |partition, _| partition);
-        let gone =
-            gone.map(|(topic_id, partitions)| ForgottenTopic { topic_id, partitions, ..Default::default() });
-        let request = FetchRequest {
+        Some(FetchRequest {
             replica_state: replica_state(node),
             max_wait_ms,
             min_bytes: fixed.replica_fetch_min_bytes,
             max_bytes: fixed.replica_fetch_response_max_bytes,
             session_id: self.id,
             session_epoch: self.epoch,
-            topics: topics.collect(),
-            forgotten_topics_data: gone.collect(),
             ..Default::default()
-        };
-        self.unsent.clear();
-        Some(request)
+        })
     }
 
     /// A request for no partition, which ends the leader's session and does not wait.
@@ -149,6 +140,53 @@ impl Session {
     pub fn reset(&mut self) {
         self.epoch = 0;
     }
+}
+
+/// Moves the changes into the request. `size_max` is the limit of each partition.
+#[inline(always)]
+fn with_changes(
+    mut request: FetchRequest<'static>,
+    changes: &mut Vec<(PartitionKey, Option<Position>)>,
+    served: Option<PartitionKey>,
+    size_max: i32,
+) -> FetchRequest<'static> {
+    changes.sort_by_key(|(key, _)| (u128::from_be_bytes(key.topic.0), key.partition));
+    // A full fetch begins after the last partition that got records.
+    if let Some(served) = served {
+        let count = changes.partition_point(|(key, _)| *key <= served);
+        changes.rotate_left(count);
+    }
+    changes.dedup_by(|later, kept| {
+        let is_repeated = later.0 == kept.0;
+        if is_repeated {
+            kept.1 = later.1;
+        }
+        is_repeated
+    });
+    let is_removal = |(_, position): &mut (_, Option<_>)| position.is_none();
+    let forgotten = Vec::from_iter(changes.extract_if(.., is_removal));
+    let topics = by_topic(changes, |partition, position| {
+        let position = position.expect("removals were taken out");
+        FetchPartition {
+            partition,
+            current_leader_epoch: position.leader_epoch.0,
+            fetch_offset: position.offset.0,
+            last_fetched_epoch: position.last_epoch.0,
+            log_start_offset: position.log_start.0,
+            partition_max_bytes: size_max,
+            high_watermark: position.hw.0,
+            ..Default::default()
+        }
+    });
+    let topics =
+        topics.map(|(topic_id, partitions)| FetchTopic { topic_id, partitions, ..Default::default() });
+    let gone = by_topic(&forgotten, |partition, _| partition);
+    let gone =
+        gone.map(|(topic_id, partitions)| ForgottenTopic { topic_id, partitions, ..Default::default() });
+    request.topics = topics.collect();
+    request.forgotten_topics_data = gone.collect();
+    changes.clear();
+    request
 }
 
 pub(super) fn replica_state(node: &Node) -> ReplicaState {

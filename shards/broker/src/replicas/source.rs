@@ -55,11 +55,9 @@ impl Source {
         fetchers.find(|fetcher| fetcher.awaits(token, has_failed)).inspect(|_| self.responses_count += 1)
     }
 
-    /// See [`Fetcher::continue_response`].
-    pub fn continue_response(&mut self, turn: &mut Turn<'_>, token: Token) {
-        for fetcher in [&mut self.tail, &mut self.bulk, &mut self.catch_up] {
-            fetcher.continue_response(turn, token);
-        }
+    /// See [`Fetcher::step`].
+    pub fn step(&mut self, turn: &mut Turn<'_>, token: Token) -> bool {
+        [&mut self.tail, &mut self.bulk, &mut self.catch_up].into_iter().any(|it| it.step(turn, token))
     }
 
     pub fn failed_count(&self) -> usize {

@@ -15,6 +15,10 @@ impl Shard {
         match timer {
             Timer::Request(request) => self.wake(now, request, Wake::Due, effects),
             Timer::WideFetch(request) => self.wake(now, request, Wake::Step, effects),
+            Timer::WideProduce(request) => {
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.continue_produce(&mut turn, request);
+            }
             Timer::WideRequests => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.continue_wide(&mut turn);
@@ -109,7 +113,7 @@ pub(super) fn task_of(timer: Timer) -> Task {
         Timer::AlterPartitionResponse | Timer::OpenedLogs | Timer::StaleConfigs | Timer::StaleReplicas => {
             Task::Metadata
         }
-        Timer::Wakeups | Timer::WideFetch(_) | Timer::WideRequests => Task::Requests,
+        Timer::Wakeups | Timer::WideFetch(_) | Timer::WideProduce(_) | Timer::WideRequests => Task::Requests,
         _ => Task::Timers,
     }
 }

@@ -2,10 +2,12 @@
 
 use metadata::records::{Record, Resource};
 use protocol::ErrorCode;
-use protocol::client::fetch::{FetchPartition, FetchRequest, FetchResponse};
+use protocol::client::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic, ForgottenTopic};
+use protocol::enums::{AclOperation, ResourceType};
 use sim::assemble::Shape;
 use sim::rig::Rig;
-use sim::rig::clients::{PLAIN, Sent};
+use sim::rig::acls::{self, ANYONE, AUTHORIZER};
+use sim::rig::clients::{ConnRef, PLAIN, Sent};
 use sim::rig::numbered::{code, produce};
 use sim::rig::records::{config, partition, uuid};
 use sim::rig::topic::fetch_from;
@@ -163,6 +165,108 @@ fn wide_fetch_does_not_wait_if_its_client_has_left_while_its_session_was_built()
     rig.run_jobs();
     rig.pass(100);
     assert_eq!(with_records(&mut rig, sent), Some(Vec::new()));
+}
+
+#[test]
+fn fetch_does_not_wait_if_its_client_has_left_while_its_session_was_borrowed() {
+    let (mut rig, mut request) = wide_fetch(2);
+    request.topics[0].partitions.truncate(1);
+    let full =
+        rig.request_and_wait(12, &FetchRequest { session_epoch: 0, max_wait_ms: 0, ..request.clone() });
+    let conn = rig.connect(1, PLAIN);
+    rig.pass(1);
+    rig.freeze(0, 10);
+    let next = FetchRequest { session_id: full.session_id, session_epoch: 1, topics: Vec::new(), ..request };
+    let sent = rig.send_over(conn, 12, &next);
+    rig.deliver(1, broker::Event::InputClosed { conn: rig.id_of(conn) });
+    rig.pass(100);
+    assert_eq!(rig.take_response(sent).map(|it| it.error_code), Some(0));
+}
+
+/// Opens a session with this request. Returns its connection, and the same request as its next fetch.
+fn open_session(rig: &mut Rig, request: FetchRequest<'static>) -> (ConnRef, FetchRequest<'static>) {
+    let conn = rig.connect(0, PLAIN);
+    let sent = rig.send_over(conn, 12, &FetchRequest { session_epoch: 0, max_wait_ms: 0, ..request.clone() });
+    rig.pass(10);
+    let session_id = rig.take_response(sent).unwrap().session_id;
+    assert_ne!(session_id, 0);
+    (conn, FetchRequest { session_id, session_epoch: 1, ..request })
+}
+
+#[test]
+fn wide_incremental_fetch_advances_adds_and_forgets_partitions() {
+    let (mut rig, all) = wide_fetch(2);
+    (0..PARTITIONS_COUNT).for_each(|index| rig.produce("t", index, 1_700_000_000_000));
+    let mut request = all.clone();
+    request.topics[0].partitions.pop();
+    let (conn, mut next) = open_session(&mut rig, request);
+    next.topics = all.topics;
+    next.topics[0].partitions.iter_mut().for_each(|partition| partition.fetch_offset = 1);
+    next.forgotten_topics_data =
+        vec![ForgottenTopic { topic: "t".into(), partitions: vec![3, 4], ..Default::default() }];
+    let sent = rig.send_over(conn, 12, &FetchRequest { max_wait_ms: 0, ..next.clone() });
+    rig.pass(10);
+    assert_eq!(with_records(&mut rig, sent), Some(Vec::new()));
+
+    // All partitions are idle now, and the client goes back in one.
+    [0, 3, 4].into_iter().for_each(|index| rig.produce("t", index, 1_700_000_000_000));
+    next.topics[0].partitions.retain(|it| it.partition >= 10);
+    next.topics[0].partitions[0].fetch_offset = 0;
+    next.forgotten_topics_data.clear();
+    let sent = rig.send_over(conn, 12, &FetchRequest { session_epoch: 2, ..next });
+    rig.pass(10);
+    assert_eq!(with_records(&mut rig, sent), Some(vec![PARTITIONS_COUNT - 1, 0]));
+}
+
+#[test]
+fn session_that_steps_update_rejects_another_fetch_and_may_be_closed() {
+    let cases = [
+        (2, [ErrorCode::None, ErrorCode::InvalidFetchSessionEpoch]),
+        (-1, [ErrorCode::FetchSessionIdNotFound, ErrorCode::None]),
+    ];
+    for (session_epoch, expected) in cases {
+        let (mut rig, request) = wide_fetch(1);
+        let (conn, next) = open_session(&mut rig, FetchRequest { max_wait_ms: 0, ..request });
+        // Both requests arrive in one pass.
+        rig.freeze(0, 1);
+        let wide = rig.send_over(conn, 12, &next);
+        let other = rig.send(12, &FetchRequest { session_epoch, topics: Vec::new(), ..next });
+        rig.pass(10);
+        let codes = [wide, other].map(|sent| rig.take_response(sent).unwrap().error_code);
+        assert_eq!(codes, expected.map(ErrorCode::code));
+    }
+}
+
+#[test]
+fn wide_fetch_does_not_wait_if_its_client_leaves_before_its_steps() {
+    for has_session in [false, true] {
+        let (mut rig, request) = wide_fetch(1);
+        let (conn, next) = open_session(&mut rig, request.clone());
+        rig.freeze(0, 1);
+        let sent = rig.send_over(conn, 12, if has_session { &next } else { &request });
+        rig.deliver(0, broker::Event::InputClosed { conn: rig.id_of(conn) });
+        rig.pass(100);
+        assert_eq!(with_records(&mut rig, sent), Some(Vec::new()));
+    }
+}
+
+#[test]
+fn wide_incremental_fetch_gets_no_records_of_a_denied_topic() {
+    let mut rig = Rig::shards_of(Shape { has_small_slices: true, ..Shape::with(&[AUTHORIZER]) });
+    rig.topic("t", 1, PARTITIONS_COUNT);
+    rig.topic("denied", 2, 1);
+    let allow = |operation, name| acls::allow(ANYONE, operation, ResourceType::Topic, name);
+    acls::publish(&mut rig, &[allow(AclOperation::Write, "*"), allow(AclOperation::Read, "t")]);
+    rig.produce("t", 5, 1_700_000_000_000);
+    rig.produce("denied", 0, 1_700_000_000_000);
+    let (conn, mut next) = open_session(&mut rig, wide_fetch(1).1);
+    next.topics.push(FetchTopic { topic: "denied".into(), ..fetch_from(0, 1 << 20).topics.remove(0) });
+    let sent = rig.send_over(conn, 12, &next);
+    rig.pass(10);
+    let response = rig.take_response(sent).unwrap();
+    let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+    let results = Vec::from_iter(partitions.map(|it| (it.partition_index, it.error_code)));
+    assert_eq!(results, [(5, 0), (0, ErrorCode::TopicAuthorizationFailed.code())]);
 }
 
 /// How many of many topics lose an old record, if retention is due in the pass that changes its default.

@@ -2,6 +2,7 @@
 
 use metadata::records::Record;
 use protocol::client::fetch::{FetchRequest, FetchResponse};
+use protocol::client::produce::{ProduceRequest, ProduceResponse, TopicProduceData};
 use protocol::{ApiKey, ErrorCode};
 use sim::assemble::Shape;
 use sim::rig::Rig;
@@ -94,10 +95,84 @@ fn wide_produces_of_a_connection_append_in_order_over_several_turns() {
     let sent = [wide, narrow].map(|it| rig.send_body(conn, ApiKey::Produce, 9, &encode(9, &it)));
     rig.pass(100);
     for (sent, (base_offset, count)) in sent.into_iter().zip([(0, PARTITIONS_COUNT as usize), (1, 1)]) {
-        let response: protocol::client::produce::ProduceResponse<'_> = decode(&rig.body(sent).unwrap(), 9);
+        let response: ProduceResponse<'_> = decode(&rig.body(sent).unwrap(), 9);
         let results =
             response.responses[0].partition_responses.iter().map(|it| (it.error_code, it.base_offset));
         assert_eq!(Vec::from_iter(results), vec![(0, base_offset); count]);
     }
     assert!(take_effects_count(&mut rig) < 300);
+}
+
+const TOPICS_COUNT: u8 = 20;
+
+/// Shards on which a Produce of two topics is wide. `t` is the last of their topics.
+fn many_topics() -> Rig {
+    let mut rig = Rig::shards_of(Shape { shards: 2, has_small_slices: true, ..Shape::default() });
+    (1..TOPICS_COUNT).for_each(|id| rig.topic(&format!("t{id}"), id + 1, 1));
+    rig.topic("t", 1, 1);
+    rig.pass(100);
+    rig
+}
+
+/// The batch with this sequence number for each of `t1`, `t2` and so on, and then for `t`.
+fn to_all_topics(sequence: Option<i32>) -> ProduceRequest<'static> {
+    let mut produce = request(1, &[(0, sequence)]);
+    let last = produce.topic_data[0].clone();
+    let others =
+        (1..TOPICS_COUNT).map(|id| TopicProduceData { name: format!("t{id}").into(), ..last.clone() });
+    produce.topic_data.splice(..0, others);
+    produce
+}
+
+fn results(rig: &mut Rig, sent: Sent<ProduceResponse<'static>>) -> Vec<(i16, i64)> {
+    let topics = rig.take_response(sent).expect("the Produce is complete").responses;
+    topics.iter().flat_map(|it| &it.partition_responses).map(|it| (it.error_code, it.base_offset)).collect()
+}
+
+#[test]
+fn produce_of_many_topics_is_planned_in_steps_that_no_later_produce_overtakes() {
+    for (version, sequence) in [(3, Some(0)), (9, Some(0)), (9, None)] {
+        let mut rig = many_topics();
+        let conn = rig.connect(0, PLAIN);
+        let mut wide = to_all_topics(sequence);
+        wide.topic_data[3].name = "unknown".into();
+        wide.topic_data.push(wide.topic_data[0].clone());
+        // Both arrive in one pass.
+        rig.freeze(0, 1);
+        let wide = rig.send_over(conn, version, &wide);
+        let narrow = rig.send_over(conn, version, &request(1, &[(0, sequence.map(|it| it + 1))]));
+        rig.pass(100);
+        let mut expected = vec![(0, 0); usize::from(TOPICS_COUNT)];
+        // The repeated topic is listed where its last batch is.
+        expected[2] = (ErrorCode::UnknownTopicOrPartition.code(), -1);
+        assert_eq!(results(&mut rig, wide), expected);
+        assert_eq!(results(&mut rig, narrow), [(0, 1)]);
+    }
+}
+
+#[test]
+fn produce_of_many_topics_is_appended_although_its_connection_is_reset_before_its_steps() {
+    let mut rig = many_topics();
+    let conn = rig.connect(0, PLAIN);
+    rig.pass(1);
+    rig.freeze(0, 1);
+    rig.send_over(conn, 9, &to_all_topics(None));
+    rig.deliver(0, broker::Event::Closed { conn: rig.id_of(conn) });
+    rig.pass(100);
+    let sent = rig.send(9, &to_all_topics(None));
+    rig.pass(100);
+    assert_eq!(results(&mut rig, sent), [(0, 1); TOPICS_COUNT as usize]);
+}
+
+#[test]
+fn produce_behind_one_whose_many_topics_are_all_rejected_starts() {
+    let mut rig = many_topics();
+    let conn = rig.connect(0, PLAIN);
+    rig.freeze(0, 1);
+    let rejected = rig.send_over(conn, 9, &ProduceRequest { acks: 2, ..to_all_topics(Some(0)) });
+    let behind = rig.send_over(conn, 9, &request(1, &[(0, Some(0))]));
+    rig.pass(100);
+    let error = (ErrorCode::InvalidRequiredAcks.code(), -1);
+    assert_eq!(results(&mut rig, rejected), [error; TOPICS_COUNT as usize]);
+    assert_eq!(results(&mut rig, behind), [(0, 0)]);
 }

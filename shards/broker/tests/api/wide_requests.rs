@@ -1,5 +1,9 @@
 //! A request for thousands of partitions is decoded and encoded in jobs, and reaches their owners in steps.
 
+use broker::Event;
+use protocol::client::alter_replica_log_dirs::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
+};
 use protocol::client::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use protocol::client::delete_topics::DeleteTopicsRequest;
 use protocol::client::describe_producers::{DescribeProducersRequest, TopicRequest};
@@ -115,6 +119,52 @@ fn wide_requests_are_planned_one_at_a_time_and_small_ones_pass() {
         assert_eq!(partition.error_code, ErrorCode::None.code());
         assert_eq!(partition.offset, i64::from(partition.partition_index == 1));
     }
+}
+
+/// Sends a request twice, and resets both connections while the first is planned and the second is queued.
+fn send_and_reset(rig: &mut Rig, key: ApiKey, version: i16, body: &[u8]) {
+    rig.hold().jobs = true;
+    for _ in 0..2 {
+        let conn = rig.connect(0, PLAIN);
+        rig.send_body(conn, key, version, body);
+        rig.pass(1);
+        rig.deliver(0, Event::Closed { conn: rig.id_of(conn) });
+    }
+    rig.run_jobs();
+    rig.pass(1_000);
+}
+
+fn offsets(rig: &mut Rig, count: i32, timestamp: i64) -> Vec<i64> {
+    let mut request = list_offsets(count);
+    request.topics[0].partitions.iter_mut().for_each(|partition| partition.timestamp = timestamp);
+    rig.request_and_wait(7, &request).topics[0].partitions.iter().map(|partition| partition.offset).collect()
+}
+
+#[test]
+fn wide_write_txn_markers_and_delete_records_apply_although_their_connections_are_reset() {
+    let mut rig = node(true, 20);
+    let ends = Vec::from_iter(offsets(&mut rig, 20, -1).into_iter().map(|end| end + 2));
+    let [.., (markers_key, markers_version, markers), (key, version, deletion)] = requests(20);
+    send_and_reset(&mut rig, markers_key, markers_version, &markers);
+    assert_eq!(offsets(&mut rig, 20, -1), ends);
+    send_and_reset(&mut rig, key, version, &deletion);
+    assert_eq!(offsets(&mut rig, 20, -2), ends);
+}
+
+#[test]
+fn wide_alter_replica_log_dirs_applies_although_its_connection_is_reset() {
+    let mut rig =
+        Rig::shards_of(Shape { shards: 2, dirs: vec![0, 1], has_small_slices: true, ..Shape::default() });
+    rig.topic("t", 1, 20);
+    rig.pass(100);
+    let target = rig.running().identity.dirs[1].path.display().to_string();
+    let count = |rig: &Rig| rig.names(&target).iter().filter(|name| name.starts_with("t-")).count();
+    assert!(count(&rig) < 20);
+    let topics = vec![AlterReplicaLogDirTopic { name: "t".into(), partitions: (0..20).collect() }];
+    let dirs = vec![AlterReplicaLogDir { path: target.as_str().into(), topics }];
+    let body = encode(2, &AlterReplicaLogDirsRequest { dirs, ..Default::default() });
+    send_and_reset(&mut rig, ApiKey::AlterReplicaLogDirs, 2, &body);
+    assert_eq!(count(&rig), 20);
 }
 
 #[test]

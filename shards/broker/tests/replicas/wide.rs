@@ -40,8 +40,8 @@ fn next_fetch(rig: &mut Rig) -> (Call, Vec<i64>) {
     (call, request.topics.iter().flat_map(|it| &it.partitions).map(|it| it.fetch_offset).collect())
 }
 
-#[test]
-fn follower_fetches_all_new_partitions_at_once_and_appends_them_over_several_turns() {
+/// A follower of all partitions, its first fetch, and a response with a record for each.
+fn follower() -> (Rig, Call, Vec<u8>) {
     let mut rig = leader(1);
     rig.apply(&Vec::from_iter(
         (0..PARTITIONS_COUNT).map(|index| partition_in(6, 1, index, &[1, 2], &[1, 2], 2)),
@@ -59,11 +59,25 @@ fn follower_fetches_all_new_partitions_at_once_and_appends_them_over_several_tur
     };
     let partitions = (0..PARTITIONS_COUNT).map(entry).collect();
     let responses = vec![FetchableTopicResponse { topic_id: uuid(1), partitions, ..Default::default() }];
+    let response = encode(call.version, &FetchResponse { session_id: 7, responses, ..Default::default() });
+    (rig, call, response)
+}
+
+#[test]
+fn follower_keeps_the_start_of_a_truncated_wide_response_and_opens_a_new_session() {
+    let (mut rig, call, response) = follower();
+    rig.reply(&call, Some(&response[..response.len() / 2]));
+    let (call, offsets) = next_fetch(&mut rig);
+    assert_eq!(decode::<FetchRequest<'_>>(&call.body, call.version).session_epoch, 0);
+    assert_eq!(offsets.len(), PARTITIONS_COUNT as usize);
+    assert_eq!(offsets.iter().sum::<i64>(), i64::from(PARTITIONS_COUNT / 2 - 1));
+}
+
+#[test]
+fn follower_fetches_all_new_partitions_at_once_and_appends_them_over_several_turns() {
+    let (mut rig, call, response) = follower();
     rig.seen().pass_effects_count_max = 0;
-    rig.reply(
-        &call,
-        Some(&encode(call.version, &FetchResponse { session_id: 7, responses, ..Default::default() })),
-    );
+    rig.reply(&call, Some(&response));
     let (_, offsets) = next_fetch(&mut rig);
     assert_eq!(offsets, [1; PARTITIONS_COUNT as usize]);
     assert!(rig.seen().pass_effects_count_max < 20);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use protocol::client::fetch::{FetchPartitionView, FetchRequestView};
 use protocol::enums::{AclOperation, ResourceType};
-use protocol::{ErrorCode, LeaderEpoch, Map, Offset, PartitionIndex, Uuid};
+use protocol::{ErrorCode, LeaderEpoch, Map, Offset, PartitionIndex, Set, Uuid};
 
 use super::session::Opening;
 use super::wait::{FetchEntry, FetchWait};
@@ -21,17 +21,12 @@ use crate::node::{Node, TopicEntry};
 /// Builds the partition entries from the request, or from the session that it continues.
 pub fn collect(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening, fetch: &mut FetchWait) {
     let session_use = update_session(cx, request, opening, fetch);
-    let topics = Topics {
-        node: cx.node,
-        client: cx.client,
-        by_id: cx.head.version >= 13,
-        is_replica: fetch.is_from_follower() || cx.client.is_follower,
-    };
+    let topics = Topics::of(cx.node, cx.client, fetch);
     let Some(session) = session_use.and_then(|_| cx.fetch_sessions.get(fetch.session.id)) else {
         collect_from_request(&topics, request, &mut cx.scratch.fetched, fetch);
         return reject_absent(&topics, fetch);
     };
-    collect_from_session(&topics, session, matches!(opening, Opening::Built), fetch);
+    collect_from_session(&topics, session, matches!(opening, Opening::Built), &cx.scratch.authorized, fetch);
     reject_absent(&topics, fetch);
     for entry in fetch.entries.iter().filter(|_| fetch.session.holds_watches) {
         session.members[entry.session_slot.index as usize].entry = entry.id;
@@ -46,7 +41,7 @@ pub fn collect(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Openin
 
 /// The topics as one fetcher names and may read them. Each is looked up once, since names may be long and
 /// partitions many.
-struct Topics<'a> {
+pub(super) struct Topics<'a> {
     node: &'a Node,
     client: &'a Client,
     by_id: bool,
@@ -54,6 +49,12 @@ struct Topics<'a> {
 }
 
 impl<'a> Topics<'a> {
+    #[inline]
+    pub fn of(node: &'a Node, client: &'a Client, fetch: &FetchWait) -> Self {
+        let is_replica = fetch.is_from_follower() || client.is_follower;
+        Self { node, client, by_id: fetch.head.version >= 13, is_replica }
+    }
+
     fn find(&self, name: &str, id: Uuid) -> Option<&'a Arc<TopicEntry>> {
         if self.by_id { self.node.topic(id) } else { self.node.topic_named(name) }
     }
@@ -66,7 +67,8 @@ impl<'a> Topics<'a> {
         }
     }
 
-    fn readable(&self, name: &str, id: Uuid) -> Option<&'a Arc<TopicEntry>> {
+    #[inline]
+    pub fn readable(&self, name: &str, id: Uuid) -> Option<&'a Arc<TopicEntry>> {
         self.find(name, id).filter(|known| self.may_read(&known.name))
     }
 }
@@ -90,7 +92,7 @@ fn update_session(
     let count = || request.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>();
     let by_id = cx.head.version >= 13;
     let session = match opening {
-        Opening::Incremental(id) => {
+        Opening::Incremental(id) | Opening::Grown(id) => {
             fetch.session.id = *id;
             fetch.session.is_incremental = true;
             cx.fetch_sessions.get(*id)
@@ -135,7 +137,8 @@ fn update_session(
     let count = session.len();
     // Replacing invalid UTF-8 can make a name longer than it was in the request.
     let is_over = count == 0
-        || (session.size() > size_before && cx.fetch_sessions.is_overfull())
+        || ((session.size() > size_before || matches!(opening, Opening::Grown(_)))
+            && cx.fetch_sessions.is_overfull())
         || admission::exceeds_limit(cx, count);
     // The errors of an invalid request depend on idle partitions too.
     let is_valid = request.max_bytes >= 0 && (0..=1).contains(&request.isolation_level);
@@ -150,25 +153,42 @@ fn collect_from_request(
     fetch: &mut FetchWait,
 ) {
     for topic in request.topics {
-        let name = topic.topic.to_lossy();
-        let known = topics.readable(&name, topic.topic_id);
-        let index = fetch.topic(&name, topic.topic_id, metrics_slot(known));
-        let mut mark = None;
-        for partition in topic.partitions {
-            if !is_repeated(fetch, seen, index, &mut mark, &partition) {
-                let key = key_in(known, partition.partition);
-                fetch.add_entry(index, partition.partition, position(&partition), key, Slot::default());
-            }
-        }
+        collect_topic(
+            topics,
+            (&topic.topic.to_lossy(), topic.topic_id),
+            topic.partitions.iter(),
+            seen,
+            fetch,
+        );
     }
     seen.clear();
 }
 
-/// The topics of a session that `is_built` by a job are authorized already.
+#[inline(always)]
+pub(super) fn collect_topic(
+    topics: &Topics<'_>,
+    (name, id): (&str, Uuid),
+    partitions: impl Iterator<Item = FetchPartitionView>,
+    seen: &mut Map<(u64, i32), u32>,
+    fetch: &mut FetchWait,
+) {
+    let known = topics.readable(name, id);
+    let index = fetch.topic(name, id, metrics_slot(known));
+    let mut mark = None;
+    for partition in partitions {
+        if !is_repeated(fetch, seen, index, &mut mark, &partition) {
+            let key = key_in(known, partition.partition);
+            fetch.add_entry(index, partition.partition, position(&partition), key, Slot::default());
+        }
+    }
+}
+
+/// The topics of a session that `is_built` by a job are authorized already, like those in `authorized`.
 fn collect_from_session(
     topics: &Topics<'_>,
     session: &mut FetchSession,
     is_built: bool,
+    authorized: &Set<u64>,
     fetch: &mut FetchWait,
 ) {
     let mut last: Option<(u64, u32, Option<&Arc<TopicEntry>>)> = None;
@@ -178,7 +198,9 @@ fn collect_from_session(
             Some(last @ (number, ..)) if number == member.number => last,
             _ => {
                 let TopicRef { name, id } = &*member.topic;
-                let is_authorized = is_built || idle_topics.contains_key(&member.number);
+                let is_authorized = is_built
+                    || idle_topics.contains_key(&member.number)
+                    || authorized.contains(&member.number);
                 let known = if is_authorized { topics.find(name, *id) } else { topics.readable(name, *id) };
                 *last.insert((member.number, fetch.topic(name, *id, metrics_slot(known)), known))
             }
@@ -202,6 +224,7 @@ fn collect_from_session(
 
 /// Whether the fetch already has this partition. If so, the first entry takes the later fetch position.
 /// `mark` caches the topic's hash.
+#[inline(always)]
 fn is_repeated(
     fetch: &mut FetchWait,
     seen: &mut Map<(u64, i32), u32>,
@@ -258,7 +281,7 @@ fn key_in(known: Option<&Arc<TopicEntry>>, partition: i32) -> Option<PartitionKe
 
 /// Fails unknown and unauthorized partitions and moves them to the end. A client without Read on a topic does
 /// not learn whether the topic exists.
-fn reject_absent(topics: &Topics<'_>, fetch: &mut FetchWait) {
+pub(super) fn reject_absent(topics: &Topics<'_>, fetch: &mut FetchWait) {
     for index in 0..fetch.entries.len() {
         if fetch.entries[index].key.is_some() || fetch.entries[index].result.is_some() {
             continue;

@@ -29,7 +29,7 @@ const SWEEP_MS_MAX: i64 = 8_000;
 const SWEPT_PER_REST_MS: i64 = 10;
 /// For this long after the broker becomes a leader, follower fetches wait at most `EXPEDITED_WAIT_MS`.
 pub const EXPEDITE_MS: i64 = 1_000;
-pub(super) const EXPEDITED_WAIT_MS: i64 = 25;
+const EXPEDITED_WAIT_MS: i64 = 25;
 
 impl FollowerSession {
     pub(super) fn schedule_sweep(&mut self, now: Mono, partitions_count: usize, lag_ms_max: i64) {
@@ -43,6 +43,14 @@ impl FollowerSession {
     pub fn sweep_soon(&mut self, now: Mono) {
         self.sweep_at = self.sweep_at.min(now.after_ms(SWEEP_MS)).max(self.rests_until);
         self.sweep_ms = 0;
+    }
+}
+
+/// Limits the wait of a follower's fetch if this broker has just become a leader.
+#[inline(always)]
+pub(super) fn maybe_shorten_wait(cx: &Cx<'_>, fetch: &mut FetchWait) {
+    if fetch.is_from_follower() && cx.now.mono < cx.fetch_sessions.expedited_until {
+        fetch.deadline = fetch.deadline.min(cx.now.mono.after_ms(EXPEDITED_WAIT_MS));
     }
 }
 

@@ -21,6 +21,7 @@ mod entries;
 pub mod followers;
 pub mod idle_cache;
 pub mod idle_partitions;
+pub mod listed;
 pub mod new_session;
 pub mod pipeline;
 pub mod reader;
@@ -54,6 +55,8 @@ use crate::node::Node;
 use crate::partitions::Partitions;
 use crate::turn::Turn;
 
+/// About the size of a partition in a request.
+const PARTITION_SIZE: usize = 32;
 /// Limits the initial reads of one fetch, since a partition's range can be very small.
 const READS_MAX: u32 = 64;
 /// A consumer whose fetch has no memory budget to wait is throttled, or it would retry at once.
@@ -86,8 +89,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         cx.node.send(home, Mesh::FetchSession(SessionTransfer::Close(id)));
     }
     let opening = cx.fetch_sessions.open(id, epoch, by_id, cx.now.mono);
-    if epoch == 0 && body.len() > cx.node.identity.slices.inline_entries_count * new_session::PARTITION_SIZE {
-        return new_session::start(cx, body);
+    if body.len() > cx.node.identity.slices.inline_entries_count * PARTITION_SIZE {
+        return listed::start(cx, body, &opening);
     }
     begin(cx, request, &opening)
 }
@@ -99,22 +102,34 @@ pub fn on_session_borrowed(
     id: i32,
     session: Result<Box<FetchSession>, ErrorCode>,
 ) -> Outcome {
-    let Ok(request) = FetchRequestView::decode(&mut Reader::new(body), cx.head.version) else {
-        return Outcome::MALFORMED;
-    };
     match session {
         Ok(session) => {
             cx.fetch_sessions.borrow(id, *session);
-            begin(cx, &request, &Opening::Incremental(id))
+            begin_undecoded(cx, body, &Opening::Incremental(id))
         }
-        Err(code) => begin(cx, &request, &Opening::Error(code)),
+        Err(code) => top_error(cx, code),
     }
+}
+
+fn begin_undecoded(cx: &mut Cx<'_>, body: &[u8], opening: &Opening) -> Outcome {
+    let Ok(request) = FetchRequestView::decode(&mut Reader::new(body), cx.head.version) else {
+        return Outcome::MALFORMED;
+    };
+    begin(cx, &request, opening)
 }
 
 fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> Outcome {
     if let Opening::Error(code) = opening {
         return top_error(cx, *code);
     }
+    let mut fetch = prepare(cx, request);
+    entries::collect(cx, request, opening, &mut fetch);
+    launch(cx, request, fetch)
+}
+
+/// A fetch with the sender and the limits of its request, and no entries.
+#[inline(always)]
+fn prepare(cx: &mut Cx<'_>, request: &FetchRequestView<'_>) -> Box<FetchWait> {
     let mut fetch = cx.waiting.fetch(cx.head);
     fetch.by = fetched_by(cx, request);
     fetch.is_catch_up = request.is_catch_up;
@@ -143,10 +158,13 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     }
     fetch.min_bytes = i64::from(request.min_bytes).min(fetch.max_bytes);
     fetch.deadline = cx.now.mono.after_ms(i64::from(request.max_wait_ms));
-    if fetch.is_from_follower() && cx.now.mono < cx.fetch_sessions.expedited_until {
-        fetch.deadline = fetch.deadline.min(cx.now.mono.after_ms(followers::EXPEDITED_WAIT_MS));
-    }
-    entries::collect(cx, request, opening, &mut fetch);
+    followers::maybe_shorten_wait(cx, &mut fetch);
+    fetch
+}
+
+/// Admits a fetch that has its entries, and asks their owners.
+#[inline(always)]
+fn launch(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, mut fetch: Box<FetchWait>) -> Outcome {
     if !(0..=1).contains(&request.isolation_level) && fetch.entries.iter().any(|entry| entry.result.is_none())
     {
         if !fetch.session.is_incremental {
@@ -180,7 +198,7 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
 }
 
 /// Notes what the arrival of an authorized replica fetch says about its sender.
-#[inline]
+#[inline(always)]
 fn on_follower_fetch(node: &Node, now: Mono, client: &Client, follower: BrokerId, max_wait_ms: i32) {
     let identity = &node.identity;
     if follower != identity.id {
@@ -343,6 +361,7 @@ fn fetching_replica(request: &FetchRequestView<'_>, version: i16) -> Option<Fetc
     })
 }
 
+#[inline(always)]
 fn fetched_by(cx: &Cx<'_>, request: &FetchRequestView<'_>) -> FetchedBy {
     if let Some(replica) = fetching_replica(request, cx.head.version) {
         return FetchedBy::Follower(replica);
@@ -367,6 +386,7 @@ fn fetched_by(cx: &Cx<'_>, request: &FetchRequestView<'_>) -> FetchedBy {
 }
 
 /// Sends a request to the owning shard of every partition that has no result yet.
+#[inline(always)]
 fn dispatch_all(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     fetch.missing = fetch.entries.iter().filter(|entry| entry.result.is_none()).count() as u32;
     if fetch.missing as usize > cx.node.identity.slices.inline_entries_count && !fetch.pipelining.is_on() {

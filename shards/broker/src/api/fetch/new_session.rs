@@ -18,9 +18,6 @@ use crate::messages::fetch_session::{FetchSession, NewSession, TopicRef};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::node::snapshot::Snapshot;
 
-/// About the size of a partition in a Fetch.
-pub(super) const PARTITION_SIZE: usize = 32;
-
 #[cold]
 pub(super) fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let request = cx.request;

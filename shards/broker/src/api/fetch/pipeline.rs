@@ -153,7 +153,7 @@ pub fn start(cx: &mut Cx<'_>) -> Outcome {
 }
 
 /// Applies the window to a follower's fetch that starts.
-#[inline]
+#[inline(always)]
 pub(super) fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, fetch: &mut FetchWait) {
     let is_pipelining_follower = (request.may_pipeline || request.written_count >= 0)
         && cx.head.version >= VERSION_MIN

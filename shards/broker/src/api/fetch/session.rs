@@ -90,6 +90,8 @@ pub enum Opening {
     Built,
     /// A fetch of the session's partitions, after the request has updated them.
     Incremental(i32),
+    /// Like `Incremental`, after steps have added partitions to the session (`listed`).
+    Grown(i32),
     /// The request fails with this top-level error.
     Error(ErrorCode),
 }
@@ -221,7 +223,9 @@ impl SessionCache {
         match self.open(id, epoch, by_id, now) {
             Opening::Incremental(id) => self.detach(id).ok_or(ErrorCode::FetchSessionIdNotFound),
             Opening::Error(code) => Err(code),
-            Opening::Full | Opening::Built | Opening::Sessionless => Err(ErrorCode::InvalidFetchSessionEpoch),
+            Opening::Full | Opening::Built | Opening::Grown(_) | Opening::Sessionless => {
+                Err(ErrorCode::InvalidFetchSessionEpoch)
+            }
         }
     }
 

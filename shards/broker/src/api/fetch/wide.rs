@@ -4,8 +4,8 @@
 //! does not complete without it. A pipelined fetch is never split, since the offsets of later ones would
 //! overtake its own.
 //!
-//! Once a consumer's results are final, further steps record them in its session and cancel its watches. Only
-//! the encoding is left to the last one.
+//! Once the results are final, further steps record them in its session and cancel its watches. Only the
+//! encoding is left to the last one.
 
 use super::wait::{FetchWait, Stage};
 use super::{drop_watches, fetch_partition, proceed, response};
@@ -20,10 +20,10 @@ pub(super) fn begin(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     cx.node.steps.push_back(Timer::WideFetch(cx.request));
 }
 
-/// A follower's response is not delayed, and its window is decided together with its session.
+/// A follower's window is decided together with its session.
 #[cold]
 pub(super) fn must_record(fetch: &FetchWait) -> bool {
-    fetch.stage != Stage::Recorded && !fetch.is_from_follower() && !fetch.pipelining.uses_window()
+    fetch.stage != Stage::Recorded && !fetch.pipelining.uses_window()
 }
 
 #[cold]

@@ -73,7 +73,8 @@ impl Requests {
     /// result of a fetch stays, since its watch must not overtake it.
     #[cold]
     pub fn defer_results(&mut self, node: &mut Node, responses: &mut Responses) {
-        for (requester, response) in responses.split_off(node.identity.slices.inline_entries_count) {
+        let inline_count = node.identity.slices.inline_entries_count / WAKEUP_ENTRIES_COUNT;
+        for (requester, response) in responses.split_off(inline_count) {
             match (requester.kind, &response) {
                 (
                     RequesterKind::Client { conn, sequence },
