@@ -332,7 +332,7 @@ impl Groups {
         }
     }
 
-    /// Everything up to this write is committed. Frees the previous state of `freed_count_max` records at
+    /// Everything up to this write is committed. Frees `freed_count_max` entries of the previous state at
     /// most, and returns the rest.
     pub fn committed(&mut self, upto: WriteId, freed_count_max: usize) -> Option<impl Send + use<>> {
         Some(self.uncommitted.commit(upto, freed_count_max)).filter(|rest| !rest.is_empty())

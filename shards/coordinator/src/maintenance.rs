@@ -14,6 +14,7 @@ use protocol::{Mono, Timestamp, Uuid};
 use crate::groups::{Group, GroupEntry, Groups, World};
 use crate::messages::Output;
 use crate::offsets::Retention;
+use crate::size::WRITTEN_OFFSET_ENTRIES_COUNT;
 use crate::topics::Topic;
 use crate::{events, share};
 
@@ -74,7 +75,8 @@ impl Walk {
         let deleted_count = match self.kind {
             WalkKind::Wake => 0,
             WalkKind::Expire | WalkKind::Forget(_) => {
-                held.offsets.len() + group.map_or(0, |group| group.state_entries_count(world))
+                held.offsets.len() * WRITTEN_OFFSET_ENTRIES_COUNT
+                    + group.map_or(0, |group| group.state_entries_count(world))
             }
         };
         1 + timers_count + deleted_count

@@ -10,7 +10,7 @@ use protocol::ProducerId;
 
 use crate::classic;
 use crate::consumer::assignor::Partitions;
-use crate::groups::{Group, Groups, World};
+use crate::groups::{Before, Group, Groups, World};
 use crate::messages::Request;
 use crate::modern::{Due, JOIN, Roster};
 use crate::record::Record;
@@ -20,7 +20,11 @@ use crate::work::{Computed, Outcome};
 pub(crate) const MEMBER_ENTRIES_COUNT: usize = 3;
 /// What it costs to remove a member of a consumer, share or streams group without its topics.
 const REMOVAL_ENTRIES_COUNT: usize = 10;
-const READ_OFFSETS_PER_ENTRY: usize = 4;
+/// What it costs to write an offset or its tombstone, and to keep the earlier state for a rollback.
+pub(crate) const WRITTEN_OFFSET_ENTRIES_COUNT: usize = 2;
+/// What it costs to look up, hash and assign a subscribed topic, without its partitions.
+const TOPIC_ENTRIES_COUNT: usize = 4;
+const READ_OFFSETS_PER_ENTRY: usize = 2;
 pub(crate) const PARTITIONS_PER_ENTRY: usize = 4;
 /// A heartbeat that changes nothing still copies and compares its member's subscription.
 const COPIED_TOPICS_PER_ENTRY: usize = 16;
@@ -81,14 +85,35 @@ impl Request {
 }
 
 impl Record {
-    /// The entries that replaying the record costs.
+    /// The entries that replaying or freeing the record costs.
     #[must_use]
     pub fn entries_count(&self) -> usize {
+        let with_topics = |count: usize| 1 + count / COPIED_TOPICS_PER_ENTRY;
         match self {
             Self::GroupMetadata(_, Some(value)) => value.members.first().map_or(1, |member| {
                 value.members.len() * classic::member_entries_count(&member.subscription)
             }),
+            Self::ConsumerGroupMemberMetadata(_, Some(it)) => with_topics(it.subscribed_topic_names.len()),
+            Self::ConsumerGroupRegularExpression(_, Some(it)) => with_topics(it.topics.len()),
+            Self::ConsumerGroupTargetAssignmentMember(_, Some(it)) => with_topics(it.topic_partitions.len()),
+            Self::ConsumerGroupCurrentMemberAssignment(_, Some(it)) => {
+                with_topics(it.assigned_partitions.len())
+            }
+            Self::ShareGroupMemberMetadata(_, Some(it)) => with_topics(it.subscribed_topic_names.len()),
+            Self::ShareGroupTargetAssignmentMember(_, Some(it)) => with_topics(it.topic_partitions.len()),
+            Self::ShareGroupCurrentMemberAssignment(_, Some(it)) => with_topics(it.assigned_partitions.len()),
             _ => 1,
+        }
+    }
+}
+
+impl Before {
+    /// The entries that freeing this state costs.
+    pub(crate) fn entries_count(&self) -> usize {
+        match self {
+            Self::Record(record) => record.entries_count(),
+            Self::Classic(_, group) => 1 + group.members.len(),
+            Self::Offset(_) | Self::Absent(_) | Self::ClassicWrite(..) => 1,
         }
     }
 }
@@ -99,7 +124,9 @@ impl Computed {
     pub fn entries_count(&self, count_max: usize) -> usize {
         let member = |target: &Partitions| MEMBER_ENTRIES_COUNT + assigned_entries_count(count_max, target);
         match &self.outcome {
-            Outcome::Match(found) => found.iter().map(|(_, matched)| matched.topics.len()).sum(),
+            Outcome::Match(found) => {
+                found.iter().map(|(_, matched)| matched.topics.len() * TOPIC_ENTRIES_COUNT).sum()
+            }
             Outcome::Assign { targets, .. } => sum_upto(count_max, targets.iter().map(|it| member(&it.1))),
             Outcome::AssignShare { targets, .. } => {
                 sum_upto(count_max, targets.iter().map(|it| member(&it.1)))
@@ -130,13 +157,17 @@ impl Groups {
         let heartbeat = |heartbeat| heartbeat_entries_count(world, request, group(), &heartbeat);
         match request {
             Request::Commit(_) | Request::CommitInTransaction(_) | Request::DeleteOffsets(_) => {
-                request.items_count()
+                match request.items_count() {
+                    // An ordinary commit waits for no step.
+                    count if count <= world.settings.slices.step_count => count,
+                    count => count * WRITTEN_OFFSET_ENTRIES_COUNT,
+                }
             }
             Request::Fetch { group, .. } => {
                 let count = if group.topics.is_some() { request.items_count() } else { offsets_count() };
                 count / READ_OFFSETS_PER_ENTRY
             }
-            Request::Delete(_) => offsets_count() + state_count(),
+            Request::Delete(_) => offsets_count() * WRITTEN_OFFSET_ENTRIES_COUNT + state_count(),
             Request::Describe(_)
             | Request::ConsumerDescribe(_)
             | Request::ShareDescribe(_)
@@ -288,7 +319,7 @@ fn heartbeat_entries_count(
 /// What it costs to look up these topics, and to visit their partitions.
 fn topics_entries_count<'a>(world: &World<'_>, names: impl Iterator<Item = &'a str>) -> usize {
     let partitions_count = |name| world.topics.named(name).map_or(0, |topic| topic.partitions as usize);
-    let counts = names.map(|name| 1 + partitions_count(name) / PARTITIONS_PER_ENTRY);
+    let counts = names.map(|name| TOPIC_ENTRIES_COUNT + partitions_count(name) / PARTITIONS_PER_ENTRY);
     sum_upto(world.settings.slices.inline_entries_count, counts)
 }
 

@@ -15,6 +15,7 @@ use crate::groups::{Before, Group, Groups};
 use crate::messages::WriteId;
 use crate::modern::Recorded;
 use crate::record::Record;
+use crate::size::sum_upto;
 use crate::{classic, consumer, share, streams};
 
 #[derive(Default)]
@@ -53,13 +54,15 @@ impl Uncommitted {
         }
     }
 
-    /// Forgets the writes up to this one. Returns the earlier states that exceed `freed_count_max`.
+    /// Forgets the writes up to this one. Returns the earlier states that exceed `freed_count_max` entries.
     pub fn commit(&mut self, upto: WriteId, freed_count_max: usize) -> Vec<Vec<Before>> {
         let mut count = 0;
         let mut rest = Vec::new();
         while let Some((id, undo)) = self.writes.pop_front_if(|(id, _)| *id <= upto) {
             self.unlist(&undo, |ids| ids.pop_front_if(|first| *first == id));
-            count += undo.len();
+            if count <= freed_count_max {
+                count += sum_upto(freed_count_max, undo.iter().map(Before::entries_count));
+            }
             if count > freed_count_max {
                 rest.push(undo);
             }

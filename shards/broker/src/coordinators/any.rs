@@ -318,7 +318,7 @@ impl AnyCoordinator {
         }
     }
 
-    /// A job frees the state that rollbacks no longer need, beyond `freed_count_max` records.
+    /// A job frees the state that rollbacks no longer need, beyond `freed_count_max` entries.
     pub fn committed(
         &mut self,
         upto: WriteId,

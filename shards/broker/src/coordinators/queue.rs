@@ -21,6 +21,7 @@ use protocol::{ErrorCode, Map, Mono};
 use super::{Coordinators, State};
 use crate::messages::coordinator::{AnyRequest, CoordinatorRequest};
 use crate::messages::ids::{PartitionKey, Requester, RequesterKind};
+use crate::node::Slices;
 use crate::turn::Turn;
 
 /// How often requests check whether they may still wait for a new log. A log that opens resumes them at once.
@@ -134,6 +135,15 @@ impl RequestQueue {
     }
 }
 
+/// The most entries that are handled without a step. The groups of one request arrive together, so each gets a
+/// smaller share than the one before it, and a slice of them about four steps' worth.
+fn at_once_count_max(requester: Requester, slices: Slices) -> usize {
+    match requester.kind {
+        RequesterKind::Client { .. } => slices.step_count / requester.row.max(1) as usize,
+        RequesterKind::Internal(_) | RequesterKind::FetchSession { .. } => slices.step_count,
+    }
+}
+
 impl Coordinators {
     /// Handles or queues a new request.
     pub fn handle_request(
@@ -162,7 +172,9 @@ impl Coordinators {
         let entries_count = match &host.state {
             State::Serving(served) if served.is_busy() || !host.queue.is_empty() => None,
             State::Serving(served) => Some(served.entries_count(turn.now, &self.view, &incoming.request))
-                .filter(|count| *count <= slices.step_count || *count > slices.inline_entries_count),
+                .filter(|count| {
+                    *count <= at_once_count_max(requester, slices) || *count > slices.inline_entries_count
+                }),
             // Internal callers retry by themselves.
             State::Unloaded
                 if matches!(requester.kind, RequesterKind::Client { .. })

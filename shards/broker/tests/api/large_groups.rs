@@ -25,6 +25,7 @@ use protocol::client::initialize_share_group_state::{
 };
 use protocol::client::join_group::{JoinGroupRequest, JoinGroupRequestProtocol, JoinGroupResponse};
 use protocol::client::leave_group::{LeaveGroupRequest, MemberIdentity};
+use protocol::client::list_groups::ListGroupsRequest;
 use protocol::client::list_transactions::ListTransactionsRequest;
 use protocol::client::share_group_heartbeat::ShareGroupHeartbeatRequest;
 use protocol::client::sync_group::SyncGroupRequest;
@@ -261,12 +262,41 @@ fn wide_commits_and_deletions_each_wait_for_a_step() {
     commit(&mut rig, "a", &[1; 32]);
     assert_eq!(counts(&rig).queued_requests, 0, "an ordinary commit is handled at once");
     let names = Vec::from_iter((0..10).map(|number| format!("old-{number}")));
-    names.iter().for_each(|name| _ = commit(&mut rig, name, &[1; 400]));
+    names.iter().for_each(|name| _ = commit(&mut rig, name, &[1; 200]));
     assert_eq!(counts(&rig).queued_requests, 10);
     let groups_names = names.into_iter().map(Into::into).collect();
     let response = rig.request_and_wait(2, &DeleteGroupsRequest { groups_names });
     assert_eq!(response.results.iter().filter(|result| result.error_code == 0).count(), 10);
     assert_eq!((counts(&rig).queued_requests, counts(&rig).loans), (20, 0));
+}
+
+/// Groups with ids of 20 bytes, each with this many offsets.
+fn old_groups(rig: &mut Rig, groups_count: usize, offsets_count: usize) -> DeleteGroupsRequest<'static> {
+    let names = Vec::from_iter((0..groups_count).map(|number| format!("old-{number:016}")));
+    names.iter().for_each(|name| _ = commit(rig, name, &vec![1; offsets_count]));
+    DeleteGroupsRequest { groups_names: names.into_iter().map(Into::into).collect() }
+}
+
+fn groups_count(rig: &mut Rig) -> usize {
+    rig.request_and_wait(4, &ListGroupsRequest::default()).groups.len()
+}
+
+#[test]
+fn small_groups_of_one_delete_groups_together_wait_for_steps() {
+    let mut rig = large_cluster(&[]);
+    let request = old_groups(&mut rig, 30, 10);
+    let response = rig.request_and_wait(2, &request);
+    assert_eq!(response.results.iter().filter(|result| result.error_code == 0).count(), 30);
+    assert_eq!(counts(&rig).queued_requests, 28);
+    assert_eq!(groups_count(&mut rig), 0);
+}
+
+#[test]
+fn commit_of_hundreds_of_partitions_runs_in_a_job() {
+    let mut rig = large_cluster(&[]);
+    commit(&mut rig, "b", &[7; 400]);
+    assert_eq!(counts(&rig).loans, 1);
+    assert_eq!(committed(&mut rig, &["b"]), "b=7,7");
 }
 
 #[test]
