@@ -21,6 +21,7 @@ use super::fetch::idle_cache::IdleCache;
 use super::fetch::reader::ColdMemory;
 use super::fetch::session::SessionCache;
 use super::fetch::{followers, idle_partitions, pipeline};
+use super::groups::sliced;
 use super::telemetry::Instances;
 use super::waiting::{Wait, Waiting, Wake};
 use super::{Cx, Outcome, Scratch, fetch, read_only};
@@ -285,14 +286,20 @@ impl Requests {
             super::share::on_disconnected(turn.node, tag);
         }
         let session_id = self.connections.client(conn).map_or(0, |client| client.fetch_session);
-        if let Some(request) = self.connections.current(conn)
+        let current = self.connections.current(conn);
+        let client = self.connections.client(conn);
+        let continues =
+            current.zip(client).is_some_and(|(it, client)| sliced::maybe_detach(waiting, it, client));
+        if let Some(request) = current.filter(|_| !continues)
             && let Some((_, trace)) = self.connections.in_flight(request)
             && let Some(mut wait) =
                 waiting.entry(request).filter(|wait| wait.get().head().key != ApiKey::Produce)
         {
             wait.get_mut().end(turn.now.mono, turn.node, trace);
         }
-        if let Some(request) = self.connections.on_closed(conn) {
+        if continues {
+            self.connections.on_closed_before_completion(conn);
+        } else if let Some(request) = self.connections.on_closed(conn) {
             match waiting.remove(request) {
                 Some(Wait::Fetch(fetch)) => fetch::abandon(turn, fetch_sessions, waiting, request, fetch),
                 Some(Wait::Stream(stream)) => waiting.cold.release(stream.reader.held()),

@@ -298,6 +298,8 @@ pub struct Waiting {
     pub cold: ColdMemory,
     pub read_only: ReadOnlyQueue,
     pub wide: WideRequests,
+    /// The DeleteGroups requests that have outlived their connections. Some may be complete.
+    pub detached: Vec<RequestRef>,
     /// Whether a client was ever throttled for lack of memory, which can happen without a quota.
     pub has_throttled: bool,
     /// The fetches that resume at the end of this pass, unless they complete before.
@@ -327,6 +329,7 @@ impl Waiting {
             cold,
             read_only: ReadOnlyQueue::default(),
             wide: WideRequests::default(),
+            detached: Vec::new(),
             has_throttled: false,
             woken_fetches: VecDeque::new(),
             unknown_partitions: UnknownPartitions::default(),

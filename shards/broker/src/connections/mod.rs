@@ -302,6 +302,15 @@ impl Connections {
         abandoned
     }
 
+    /// Like [`Self::on_closed`], but the request in flight continues. Its response is dropped.
+    pub fn on_closed_before_completion(&mut self, conn: ConnId) {
+        if let Some(connection) = self.connections.get_mut(&conn) {
+            connection.state = State::Closed;
+            connection.on_drained();
+            connection.waiting.clear();
+        }
+    }
+
     /// Blocks further requests until the Produce that has just started has its response in the socket.
     pub fn make_exclusive(&mut self, conn: ConnId, effects: &mut Effects) {
         let Some(connection) = self.connections.get_mut(&conn) else { return };
@@ -557,6 +566,9 @@ impl Connections {
             return false;
         };
         debug_assert!(connection.started.len() == 1 && connection.first_sequence == request.sequence);
+        if connection.state == State::Closed {
+            return self.respond(request, Reply::Nothing, from, effects);
+        }
         if let Some(started) = connection.started.front_mut() {
             started.trace.response_size = (effects.bytes.len() - from + body.len()) as u32;
         }

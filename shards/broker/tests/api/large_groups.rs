@@ -300,6 +300,42 @@ fn commit_of_hundreds_of_partitions_runs_in_a_job() {
 }
 
 #[test]
+fn delete_groups_deletes_all_its_groups_although_its_connection_closes() {
+    // The first waits for the write of a slice. The others wait for the job that decodes them, and the
+    // response of the last needs a buffer of its own.
+    for unknown_count in [0, 200, 5_000] {
+        let mut rig = large_cluster(&[]);
+        let mut request = old_groups(&mut rig, 100, 1);
+        request.groups_names.extend((0..unknown_count).map(|number| format!("new-{number:016}").into()));
+        rig.hold().jobs = true;
+        rig.hold().appends = true;
+        let sent = rig.send(2, &request);
+        rig.hang_up(sent);
+        rig.release();
+        rig.run_jobs();
+        rig.pass(100);
+        assert_eq!(groups_count(&mut rig), 0, "{unknown_count}");
+    }
+}
+
+#[test]
+fn only_16_delete_groups_continue_without_their_connections_at_a_time() {
+    let mut rig = large_cluster(&[]);
+    let mut names = old_groups(&mut rig, 20, 1).groups_names;
+    for left_count in [4, 0] {
+        rig.hold().jobs = true;
+        for name in &names {
+            let sent = rig.send(2, &DeleteGroupsRequest { groups_names: vec![name.clone(); 300] });
+            rig.hang_up(sent);
+        }
+        rig.run_jobs();
+        rig.pass(100);
+        assert_eq!(groups_count(&mut rig), left_count);
+        names.drain(..names.len() - left_count);
+    }
+}
+
+#[test]
 fn large_commit_applies_although_its_connection_closes_while_it_is_checked() {
     let mut rig = large_cluster(&[]);
     rig.hold().jobs = true;

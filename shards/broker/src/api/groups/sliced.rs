@@ -9,11 +9,12 @@
 
 use bytes::BytesMut;
 use coordinator::{Request, Response};
-use protocol::Message;
+use protocol::{ApiKey, Message};
 
 use super::{Part, route};
-use crate::api::waiting::Wait;
-use crate::api::{Cx, Outcome};
+use crate::api::waiting::{Wait, Waiting};
+use crate::api::{Cx, Outcome, read_only};
+use crate::messages::client::Client;
 use crate::messages::coordinator::DecodedGroups;
 use crate::messages::ids::{CoreId, RequestRef, Requester};
 use crate::messages::job::{JobQueue, JobResult};
@@ -24,6 +25,8 @@ use crate::node::Node;
 
 /// The approximate bytes per entry in a request.
 const ENTRY_SIZE: usize = 8;
+/// How many requests of a shard may continue without their connections, whose limits no longer bound them.
+const DETACHED_COUNT_MAX: usize = 16;
 
 /// Decodes a request of that version. None closes the connection.
 pub type Decode = fn(&[u8], i16) -> Option<DecodedGroups>;
@@ -76,6 +79,23 @@ impl Sliced {
             }
         }
     }
+}
+
+/// Returns whether a request continues although its connection has closed: as in Kafka, a DeleteGroups
+/// deletes all its groups. Not so if the watchdog has closed it, since its client has long gone on elsewhere.
+pub fn maybe_detach(waiting: &mut Waiting, request: RequestRef, client: &Client) -> bool {
+    let Some(Wait::Groups(sliced)) = waiting.get(request) else { return false };
+    let has_sent_all = sliced.missing_count > 0 && sliced.remaining.len() == 0;
+    let is_cut = client.usage.as_ref().is_some_and(|usage| usage.is_cut());
+    if sliced.head.key != ApiKey::DeleteGroups || has_sent_all || is_cut {
+        return false;
+    }
+    waiting.detached = waiting.detached.iter().copied().filter(|other| waiting.has(*other)).collect();
+    let has_room = waiting.detached.len() < DETACHED_COUNT_MAX;
+    if has_room {
+        waiting.detached.push(request);
+    }
+    has_room
 }
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut, decode: Decode, collector: Box<dyn Collector>) -> Outcome {
@@ -144,17 +164,15 @@ pub fn on_slice_complete(cx: &mut Cx<'_>, mut sliced: Box<Sliced>) -> Outcome {
 /// Responds, from a job if the message is large. `entries_count` counts its groups, members and partitions.
 pub fn respond<M: Message<'static> + Send + 'static>(
     cx: &mut Cx<'_>,
-    mut message: M,
+    message: M,
     entries_count: usize,
 ) -> Outcome {
     if entries_count <= cx.node.identity.slices.inline_entries_count {
         return cx.respond(message);
     }
-    cx.node.metrics.deferred.responses += 1;
-    message.set_throttle_time_ms(cx.client.throttle_ms());
-    let api = cx.node.metrics.api(cx.head.key);
-    message.each_error_code(&mut |code| api.record_error_code(code));
-    cx.respond_from_job(JobQueue::Large, move |_, out, version| message.encode(out, version))
+    let version = cx.head.version;
+    let throttle_ms = cx.client.throttle_ms();
+    read_only::encode_in_job(cx, move |out| out.encode(version, throttle_ms, message))
 }
 
 fn entries_count(response: &Response) -> usize {
