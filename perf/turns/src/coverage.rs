@@ -162,6 +162,7 @@ subjects! {
     Timer::EarlyRequestTimeout(_) => BoundedBy("the requests that one new partition may hold"),
     Timer::RetryVerification => Scenario("wide_produce_waits_for_the_last_transaction"),
     Timer::OpenedLogs => Scenario("many_topics_are_created"),
+    Timer::VerificationResults => Scenario("transactional_produce_to_all_partitions"),
     Timer::RetryOpen(_) => ONE_PARTITION,
     Timer::RemoteRead(_) => BoundedBy("one read of one partition"),
     Timer::Coordinator(_) => Scenario("all_offsets_expire"),

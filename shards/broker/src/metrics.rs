@@ -236,6 +236,10 @@ pub struct DeferredCounts {
     pub output_slices: u64,
     /// Requests that waited for their coordinator.
     pub queued_requests: u64,
+    /// AddPartitionsToTxn requests that a job built.
+    pub verification_jobs: u64,
+    /// Steps that applied the responses for many partitions.
+    pub verification_steps: u64,
     /// Slices of bursts of messages.
     pub message_slices: u64,
     /// Slices of the share-partitions of a wide ShareFetch.
@@ -259,6 +263,8 @@ impl std::ops::AddAssign for DeferredCounts {
         self.event_loans += other.event_loans;
         self.output_slices += other.output_slices;
         self.queued_requests += other.queued_requests;
+        self.verification_jobs += other.verification_jobs;
+        self.verification_steps += other.verification_steps;
         self.message_slices += other.message_slices;
         self.share_slices += other.share_slices;
     }

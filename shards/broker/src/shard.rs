@@ -275,6 +275,10 @@ impl Shard {
             JobResult::CheckpointsWritten(dir, result, table) => {
                 self.dirs.on_written(now.mono, &mut self.node, dir, result, table, effects);
             }
+            JobResult::VerificationBuilt(token, request) => {
+                self.partitions.verifications().on_built(&request);
+                self.send_verification(token, *request);
+            }
             JobResult::CoordinatorLoaded(loaded) => {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.on_chunk_loaded(&mut turn, *loaded);

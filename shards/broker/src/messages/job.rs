@@ -4,6 +4,7 @@
 use std::path::PathBuf;
 
 use bytes::BytesMut;
+use protocol::client::add_partitions_to_txn::AddPartitionsToTxnTransaction;
 use protocol::compress::Scratch;
 use protocol::records::{BatchSummary, Reject};
 use protocol::{ApiKey, EncodeError, Offset, Timestamp, Uuid};
@@ -97,6 +98,8 @@ pub enum JobResult {
     CommitChecked(RequestRef, Option<Box<(CheckedRequest, i16, Decisions)>>),
     /// A large request about groups was decoded; none if it is invalid.
     GroupsDecoded(RequestRef, Option<Box<DecodedGroups>>),
+    /// An AddPartitionsToTxn for many partitions.
+    VerificationBuilt(Token, Box<AddPartitionsToTxnTransaction<'static>>),
     SecurityValidated(Box<SecurityVerdicts>),
     TelemetrySubscribed(Box<NewSubscription>),
     TelemetryPushed(Box<PushedMetrics>),

@@ -52,6 +52,8 @@ pub enum Timer {
     EarlyRequestTimeout(PartitionKey),
     /// Retries the verifications that a transaction coordinator was too busy for.
     RetryVerification,
+    /// Continues to apply a transaction coordinator's response for many partitions.
+    VerificationResults,
     RetryOpen(PartitionKey),
     /// Puts the next logs that a job has opened into service.
     OpenedLogs,

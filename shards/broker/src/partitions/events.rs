@@ -4,13 +4,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use protocol::{Mono, Now};
+use coordinator::transactions;
+use protocol::{Mono, Now, Uuid};
 use storage::store::StoreResult;
 use storage::work::SyncPlan;
 
 use super::Partitions;
 use super::cx::Cx;
-use super::data_path::verifications::Verifications;
+use super::data_path::verifications::{VerificationResult, Verifications};
 use super::data_path::{appends, early, failures, file_work, leading, searches};
 use super::table::operation::Operation;
 use super::tasks::{free_space, missing_files, retention};
@@ -114,6 +115,7 @@ impl Partitions {
             | JobResult::AuthorizedBody(..)
             | JobResult::CoordinatorReturned(_)
             | JobResult::GroupsDecoded(..)
+            | JobResult::VerificationBuilt(..)
             | JobResult::SecurityValidated(_)
             | JobResult::TelemetrySubscribed(_)
             | JobResult::TelemetryPushed(_)
@@ -174,6 +176,7 @@ impl Partitions {
             | Timer::ConnectionMove
             | Timer::Coordinator(_)
             | Timer::PacedMessages
+            | Timer::VerificationResults
             | Timer::SharePartitions
             | Timer::RetryShareState(_)
             | Timer::SharePartition(_)
@@ -265,14 +268,34 @@ impl Partitions {
     }
 
     /// Handles the coordinator's AddPartitionsToTxn response.
-    pub fn on_verification_response(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        token: Token,
-        response: ShardResponse,
-    ) {
-        self.path.transactions.on_verification_response(&mut self.table, now, node, token, response);
+    pub fn on_verification_response(&mut self, cx: &mut Cx<'_>, token: Token, response: ShardResponse) {
+        let ShardResponse::Transaction(response) = response else { return };
+        let transactions::Response::AddPartitions(response) = *response else { return };
+        let results = self.verifications().on_response(cx.node, token, response, cx.effects);
+        self.apply_verifications(cx, results);
+    }
+
+    /// One step of the responses for many partitions.
+    pub fn continue_verifications(&mut self, cx: &mut Cx<'_>) {
+        let results = self.verifications().next_results(cx.node, cx.effects);
+        self.apply_verifications(cx, results);
+    }
+
+    fn apply_verifications(&mut self, cx: &mut Cx<'_>, results: Vec<VerificationResult>) {
+        let mut retry_at = None;
+        for result in results {
+            if !cx.node.stale_topics.is_empty() {
+                self.refresh_config(cx, result.key.topic);
+            }
+            if !self.table.stale.is_empty() {
+                self.refresh(cx, result.key);
+            }
+            retry_at =
+                retry_at.or(self.path.transactions.on_verification_result(cx, &mut self.table, result));
+        }
+        if let Some(at) = retry_at {
+            cx.node.timers.insert(at, Timer::RetryVerification);
+        }
     }
 
     /// Starts to close all logs for a clean shutdown.

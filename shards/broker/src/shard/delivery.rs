@@ -8,12 +8,15 @@
 use std::sync::Arc;
 
 use protocol::Now;
+use protocol::client::add_partitions_to_txn::AddPartitionsToTxnTransaction;
 
 use super::Shard;
 use crate::api::requests::Requests;
 use crate::coordinators;
 use crate::messages::effect::{Effect, Effects};
-use crate::messages::ids::{ConnId, CoreId, Issuer, PartitionKey, RequestRef, Requester, RequesterKind};
+use crate::messages::ids::{
+    ConnId, CoreId, Issuer, PartitionKey, RequestRef, Requester, RequesterKind, Token,
+};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{NewRecords, ShardResponse};
 use crate::messages::timer::Timer;
@@ -119,11 +122,21 @@ impl Shard {
 
     /// Sends the AddPartitionsToTxn requests that the partitions have gathered in this pass.
     pub(super) fn send_verifications(&mut self, now: Now, effects: &mut Effects) {
-        while let Some((token, transaction)) = self.partitions.verifications().next_request(&mut self.node) {
-            let requester = Requester { kind: RequesterKind::Internal(token), row: 0, core: self.node.core };
-            coordinators::verify_transaction(&mut self.node, requester, transaction);
+        while let Some((token, transaction)) =
+            self.partitions.verifications().next_request(&mut self.node, effects)
+        {
+            self.send_verification(token, transaction);
         }
         self.deliver(now, effects);
+    }
+
+    pub(super) fn send_verification(
+        &mut self,
+        token: Token,
+        transaction: AddPartitionsToTxnTransaction<'static>,
+    ) {
+        let requester = Requester { kind: RequesterKind::Internal(token), row: 0, core: self.node.core };
+        coordinators::verify_transaction(&mut self.node, requester, transaction);
     }
 
     /// Routes a response or a notification to its requester.
@@ -142,7 +155,8 @@ impl Shard {
             RequesterKind::FetchSession { .. } => {}
             RequesterKind::Internal(token) => match token.issuer() {
                 Issuer::Partition => {
-                    self.partitions.on_verification_response(now, &mut self.node, token, response)
+                    let cx = &mut Cx { now, node: &mut self.node, effects };
+                    self.partitions.on_verification_response(cx, token, response)
                 }
                 Issuer::Coordinator => {
                     let (coordinators, mut turn) = self.coordinators(now, effects);

@@ -40,6 +40,10 @@ impl Shard {
                 coordinators.retry_verifications(&mut turn);
                 self.partitions.on_timer(&mut Cx { now, node: &mut self.node, effects }, timer);
             }
+            Timer::VerificationResults => {
+                self.partitions.continue_verifications(&mut Cx { now, node: &mut self.node, effects });
+                self.finish_step(now, effects);
+            }
             Timer::Unmute(conn) => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.on_unmute_timer(&mut turn, conn);
@@ -84,7 +88,10 @@ impl Shard {
                 }
             }
             Timer::Tiered => self.with_tiered(now, effects, Tiered::on_timer),
-            Timer::PacedMessages => self.node.continue_paced(),
+            Timer::PacedMessages => {
+                self.node.continue_paced();
+                self.finish_step(now, effects);
+            }
             Timer::Listings => {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.continue_listings(&mut turn);
@@ -114,6 +121,7 @@ pub(super) fn task_of(timer: Timer) -> Task {
             Task::Metadata
         }
         Timer::Wakeups | Timer::WideFetch(_) | Timer::WideProduce(_) | Timer::WideRequests => Task::Requests,
+        Timer::VerificationResults => Task::Requests,
         _ => Task::Timers,
     }
 }

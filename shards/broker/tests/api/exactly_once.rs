@@ -3,6 +3,7 @@
 mod growth;
 mod leaders;
 mod logging;
+mod wide;
 
 use metadata::records::{Record, Resource};
 use protocol::client::add_partitions_to_txn::{

@@ -18,33 +18,28 @@ use crate::node::Node;
 
 const IN_FLIGHT_COUNT_MAX: usize = 1_000;
 
+/// A marker, and the number that its coordinator has assigned.
+type Numbered = (u64, PendingMarker);
+
 #[derive(Default)]
 pub struct MarkerQueue {
-    /// The markers and their coordinator-assigned numbers, by `Requester::row`.
-    pending: Map<u32, (u64, PendingMarker)>,
-    next_row: u32,
     /// Markers to send as soon as fewer than `IN_FLIGHT_COUNT_MAX` are in flight.
-    ready: VecDeque<u32>,
-    /// By row, with the partition if it is led here.
-    in_flight: Map<u32, Option<PartitionKey>>,
+    ready: VecDeque<Numbered>,
+    /// By `Requester::row`, with the partition if it is led here.
+    in_flight: Map<u32, (Numbered, Option<PartitionKey>)>,
+    next_row: u32,
     /// Ordered by time.
-    retries: VecDeque<(Mono, u32)>,
+    retries: VecDeque<(Mono, Numbered)>,
 }
 
 impl MarkerQueue {
     /// Queues a marker whose PrepareCommit or PrepareAbort record is committed.
     pub fn add(&mut self, number: u64, marker: PendingMarker) {
-        // A row is not reused soon, since an abandoned attempt may still get its response.
-        self.next_row = self.next_row.wrapping_add(1);
-        while self.pending.contains_key(&self.next_row) {
-            self.next_row = self.next_row.wrapping_add(1);
-        }
-        self.pending.insert(self.next_row, (number, marker));
-        self.ready.push_back(self.next_row);
+        self.ready.push_back((number, marker));
     }
 
-    /// Sends ready markers, up to `IN_FLIGHT_COUNT_MAX` in flight. Stops at a marker whose partition no
-    /// longer exists and returns its number; the caller must then call again.
+    /// Sends a step's worth of the ready markers, up to `IN_FLIGHT_COUNT_MAX` in flight. Stops at a marker
+    /// whose partition no longer exists and returns its number; the caller must then call again.
     pub fn send(
         &mut self,
         node: &mut Node,
@@ -53,17 +48,18 @@ impl MarkerQueue {
         token: Token,
         epoch: LeaderEpoch,
     ) -> Option<u64> {
-        while let Some((_, row)) = self.retries.pop_front_if(|(at, _)| *at <= now) {
-            self.ready.push_back(row);
+        while let Some((_, numbered)) = self.retries.pop_front_if(|(at, _)| *at <= now) {
+            self.ready.push_back(numbered);
         }
-        while self.in_flight.len() < IN_FLIGHT_COUNT_MAX {
-            let row = self.ready.pop_front()?;
-            let (_, pending) = self.pending.get_mut(&row).expect("a marker that is ready is pending");
+        let step_count = node.identity.slices.step_count;
+        // Each response makes room for the next marker, so a backlog would otherwise fill a turn's passes.
+        let has_backlog = self.ready.len() >= step_count;
+        for _ in 0..step_count.min(IN_FLIGHT_COUNT_MAX - self.in_flight.len()) {
+            let (number, mut pending) = self.ready.pop_front()?;
             let topic = node.topic_named(&pending.topic).filter(|topic| pending.partition < topic.partitions);
-            let Some(topic) = topic else {
-                return self.pending.remove(&row).map(|(number, _)| number);
-            };
+            let Some(topic) = topic else { return Some(number) };
             let key = PartitionKey { topic: topic.id, partition: PartitionIndex(pending.partition) };
+            let row = self.new_row();
             let requester = internal_requester(node.core, token, row);
             pending.marker.coordinator_epoch = epoch.0;
             let leader = remote::leader_elsewhere(node, key);
@@ -71,37 +67,51 @@ impl MarkerQueue {
                 Some(broker) => remote.push_marker(node, requester, broker, pending.clone()),
                 None => {
                     let (to, message) = pending.local_message(node, requester, key);
-                    node.send_paced(to, message);
+                    if has_backlog {
+                        node.send_later(to, message);
+                    } else {
+                        node.send_paced(to, message);
+                    }
                 }
             }
-            self.in_flight.insert(row, leader.is_none().then_some(key));
+            self.in_flight.insert(row, ((number, pending), leader.is_none().then_some(key)));
         }
         None
+    }
+
+    /// A row is not reused soon, since an abandoned attempt may still get its response.
+    fn new_row(&mut self) -> u32 {
+        self.next_row = self.next_row.wrapping_add(1);
+        while self.in_flight.contains_key(&self.next_row) {
+            self.next_row = self.next_row.wrapping_add(1);
+        }
+        self.next_row
     }
 
     /// Gives up the attempts that a stuck shard holds for a partition that has moved, and queues their
     /// markers again.
     pub fn resend_abandoned(&mut self, node: &Node) {
-        let abandoned = self.in_flight.extract_if(|_, key| key.is_some_and(|key| node.is_abandoned(key)));
-        for (row, _) in Vec::from_iter(abandoned) {
-            let (number, marker) = self.pending.remove(&row).expect("a marker in flight is pending");
-            self.add(number, marker);
-        }
+        let abandoned =
+            self.in_flight.extract_if(|_, (_, key)| key.is_some_and(|key| node.is_abandoned(key)));
+        self.ready.extend(abandoned.map(|(_, (numbered, _))| numbered));
     }
 
     /// Returns the marker's number if it is written.
     pub fn on_response(&mut self, row: u32, code: ErrorCode, now: Mono) -> Option<u64> {
-        self.in_flight.remove(&row)?;
+        let ((number, marker), _) = self.in_flight.remove(&row)?;
         if is_over(code) {
-            return self.pending.remove(&row).map(|(number, _)| number);
+            return Some(number);
         }
-        self.retries.push_back((now.after_ms(RETRY_MS), row));
+        self.retries.push_back((now.after_ms(RETRY_MS), (number, marker)));
         None
     }
 
-    /// When the next marker is retried.
+    /// When the next marker can be sent or is retried.
     #[must_use]
     pub fn deadline(&self) -> Mono {
+        if !self.ready.is_empty() && self.in_flight.len() < IN_FLIGHT_COUNT_MAX {
+            return Mono(0);
+        }
         self.retries.front().map_or(Mono::NEVER, |(at, _)| *at)
     }
 }

@@ -8,15 +8,14 @@ use std::sync::Arc;
 
 use bytes::BytesMut;
 use coordinator::messages::Marker;
-use coordinator::transactions::Response;
 use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
 use protocol::{ErrorCode, LeaderEpoch, Mono, Now};
 use raft::bugs;
 use storage::batch::BatchInfo;
 
-use super::verifications::Verifications;
+use super::verifications::{VerificationResult, Verifications};
 use crate::error;
-use crate::messages::ids::{Issuer, PartitionKey, Requester, Token};
+use crate::messages::ids::{Issuer, PartitionKey, Requester};
 use crate::messages::partition::{Acks, ShardResponse, Transactional};
 use crate::messages::timer::Timer;
 use crate::node::Identity;
@@ -30,8 +29,8 @@ use crate::txn_verification::{Decided, ProducerPartition};
 use crate::txn_verification::{TxnVerifier, VerificationTimeout};
 
 pub struct Transactions {
-    /// Requests to transaction coordinators, sent at the end of the pass. Responses go to
-    /// [`Self::on_verification_response`].
+    /// Requests to transaction coordinators, sent at the end of the pass. Results go to
+    /// [`Self::on_verification_result`].
     pub verifications: Verifications,
     /// Batches that wait for transaction verification.
     verifier: TxnVerifier<Batch>,
@@ -131,44 +130,33 @@ impl Transactions {
         let token = node.token(Issuer::Partition);
         let produce = Arc::clone(&batch.transaction);
         self.verifier.on_request_sent(now.mono, producer_partition, token, &request);
-        self.verifications.push(token, request, produce);
+        self.verifications.push(producer_partition.partition, token, request, produce);
     }
 
-    /// Handles the coordinator's AddPartitionsToTxn response.
-    pub fn on_verification_response(
+    /// Appends or rejects the batches that have waited for a result. Returns when to retry instead.
+    pub fn on_verification_result(
         &mut self,
+        cx: &mut Cx<'_>,
         table: &mut Table,
-        now: Now,
-        node: &mut Node,
-        token: Token,
-        response: ShardResponse,
-    ) {
-        let ShardResponse::Transaction(response) = response else { return };
-        let Response::AddPartitions(result) = *response else { return };
-        let mut retry_at = None;
-        for (token, code) in self.verifications.on_response(token, &result) {
-            let mut decided = Vec::new();
-            let Some((producer_partition, next_retry)) =
-                self.verifier.on_response(now.mono, token, code, &mut decided)
-            else {
-                continue;
-            };
-            retry_at = retry_at.or(next_retry);
-            if let Some((first, _)) = decided.first() {
-                node.maybe_record_stall(&StallKind::Verification, first.arrived_at, now.mono);
-            }
-            self.decide(table, now, producer_partition.partition, decided);
+        VerificationResult { key, token, code }: VerificationResult,
+    ) -> Option<Mono> {
+        let mut decided = Vec::new();
+        let (_, retry_at) = self.verifier.on_response(cx.now.mono, token, code, &mut decided)?;
+        if let Some((first, _)) = decided.first() {
+            cx.node.maybe_record_stall(&StallKind::Verification, first.arrived_at, cx.now.mono);
         }
-        if let Some(at) = retry_at {
-            node.timers.insert(at, Timer::RetryVerification);
-        }
+        self.decide(table, cx.now, key, decided);
+        retry_at
     }
 
-    /// Retries verifications for which the coordinator was still completing the previous transaction.
+    /// Retries a step's worth of the verifications for which the coordinator was still completing the
+    /// previous transaction.
     pub fn retry_verifications(&mut self, now: Now, node: &mut Node) {
-        while let Some((producer_partition, request)) = self.verifier.due(now.mono) {
+        for _ in 0..node.identity.slices.step_count {
+            let Some((producer_partition, request)) = self.verifier.due(now.mono) else { return };
             self.send_verification(now, node, producer_partition, request);
         }
+        node.steps.push_back(Timer::RetryVerification);
     }
 
     /// Appends the verified batches and rejects the others.
