@@ -135,8 +135,8 @@ impl RequestQueue {
     }
 }
 
-/// The most entries that are handled without a step. The groups of one request arrive together, so each gets a
-/// smaller share than the one before it, and a slice of them about four steps' worth.
+/// The most entries that are handled without a step. The groups of one request arrive together, so each gets
+/// a smaller share than the one before it, and a slice of them about four steps' worth.
 fn at_once_count_max(requester: Requester, slices: Slices) -> usize {
     match requester.kind {
         RequesterKind::Client { .. } => slices.step_count / requester.row.max(1) as usize,
