@@ -207,12 +207,16 @@ impl Groups {
                     || it.server_assignor.is_some(),
                 topics: it.subscribed_topic_names.as_deref().unwrap_or_default(),
             }),
-            Request::ShareHeartbeat(it) => heartbeat(Heartbeat {
-                member_id: &it.member_id,
-                member_epoch: it.member_epoch,
-                has_subscription: it.subscribed_topic_names.is_some(),
-                topics: it.subscribed_topic_names.as_deref().unwrap_or_default(),
-            }),
+            Request::ShareHeartbeat(it) => {
+                let topics = it.subscribed_topic_names.as_deref().unwrap_or_default();
+                let member = Heartbeat {
+                    member_id: &it.member_id,
+                    member_epoch: it.member_epoch,
+                    has_subscription: it.subscribed_topic_names.is_some(),
+                    topics,
+                };
+                heartbeat(member) + self.initialization_entries_count(world, &it.group_id, topics)
+            }
             Request::StreamsHeartbeat(it) => {
                 let subtopologies = it.topology.iter().flat_map(|topology| &topology.subtopologies);
                 let sources = subtopologies.flat_map(|it| &it.source_topics).map(|name| &**name);

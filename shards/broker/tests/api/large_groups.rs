@@ -242,6 +242,26 @@ fn share_state_of_many_partitions_is_initialized_and_described_in_steps() {
 }
 
 #[test]
+fn share_heartbeat_that_initializes_hundreds_of_partitions_runs_in_a_job() {
+    let mut rig = large_cluster(&[]);
+    rig.apply(&[feature("share.version", 1)]);
+    rig.topic("__share_group_state", 3, 1);
+    rig.topic("u", 4, 1);
+    rig.apply(&Vec::from_iter((1..600).map(|index| partition(4, index, &[2], &[2], 2))));
+    for member_id in ["m", "n"] {
+        let heartbeat = ShareGroupHeartbeatRequest {
+            group_id: "b".into(),
+            member_id: member_id.into(),
+            subscribed_topic_names: Some(vec!["u".into()]),
+            ..Default::default()
+        };
+        assert_eq!(rig.request_and_wait(1, &heartbeat).error_code, 0);
+        rig.pass(100);
+        assert_eq!(counts(&rig).loans, 1, "only the first member initializes the partitions");
+    }
+}
+
+#[test]
 fn offsets_of_a_large_group_expire_in_a_job() {
     let settings = [("offsets.retention.minutes", "1"), ("offsets.retention.check.interval.ms", "61000")];
     let mut rig = large_cluster(&settings);

@@ -33,6 +33,7 @@ use crate::groups::{Groups, World};
 use crate::messages::{Client, Output, Request, RequestId, Response, WriteId};
 use crate::modern::{EPOCH_FIRST, JOIN, Rejection, owned};
 use crate::share_state::{self, SharePartitionKey};
+use crate::size::sum_upto;
 use crate::topics::Topic;
 
 /// Requests that may queue behind one operation; more are rejected with a retriable error.
@@ -43,6 +44,8 @@ const IN_FLIGHT_COUNT_MAX: usize = 1_000;
 const RETRY_MS: i64 = 1_000;
 /// The start offset that lets the partition's leader apply `share.auto.offset.reset`.
 const START_UNSET: i64 = -1;
+/// What a topic to be initialized costs besides one entry for each partition, mostly for its metadata hash.
+const TOPIC_ENTRIES_COUNT: usize = 16;
 
 type Partition = (Uuid, i32);
 type Failure = (ErrorCode, Option<Cow<'static, str>>);
@@ -299,6 +302,32 @@ pub fn forget_topics(
 }
 
 impl Groups {
+    /// The entries that [`maybe_initialize`] adds to a heartbeat which subscribes to these topics.
+    pub(crate) fn initialization_entries_count(
+        &self,
+        world: &World<'_>,
+        name: &str,
+        topics: &[Cow<'_, str>],
+    ) -> usize {
+        let group = self.find::<Group>(name);
+        let unchecked = group.filter(|group| group.initialized_at != Some(world.topics.version()));
+        if (topics.is_empty() && unchecked.is_none()) || self.share_operations.by_group.contains_key(name) {
+            return 0;
+        }
+        let subscribed = group.into_iter().flat_map(Group::subscribed_topics);
+        let counts = topics.iter().map(|name| &**name).chain(subscribed).map(|name| {
+            let Some(topic) = world.topics.named(name) else { return 0 };
+            let initialized = group.and_then(|group| group.partitions().initialized.get(&topic.id));
+            match (topic.partitions as usize).saturating_sub(initialized.map_or(0, |(_, all)| all.len())) {
+                0 => 0,
+                count => TOPIC_ENTRIES_COUNT + count,
+            }
+        });
+        // A heartbeat with more topics is large in any case.
+        let count_max = world.settings.slices.inline_entries_count;
+        sum_upto(count_max, counts.take(2 * count_max))
+    }
+
     /// The entries that [`Self::on_share_state`] handles. The last response in flight continues or finishes
     /// its operation.
     #[must_use]
