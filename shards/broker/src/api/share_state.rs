@@ -24,14 +24,17 @@ use protocol::client::read_share_group_state_summary::{self as summary, ReadShar
 use protocol::client::write_share_group_state::{self as write, WriteShareGroupStateRequest};
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
-use protocol::{ApiKey, ErrorCode, Map, Set, Uuid};
+use protocol::{ApiKey, ErrorCode, Map, Message, Set, Uuid};
 
-use super::gather::{Finish, Gather};
+use super::gather::Gather;
+use super::read_only::ReadCx;
+use super::wide::{self, Respond};
 use super::{Cx, Outcome};
 use crate::coordinators;
 use crate::coordinators::persister::keys_count_max;
 use crate::messages::ids::Requester;
 use crate::messages::partition::ShardResponse;
+use crate::messages::plan::{Plan, PlanError, PlanItem};
 
 /// A topic of a request, with the operation for each partition.
 type Topic = (Uuid, Vec<(i32, Operation)>);
@@ -44,27 +47,36 @@ macro_rules! api {
      $row:ident => $operation:expr; $state:ident => { $($field:ident: $value:expr),* }) => {
         /// Starts a request.
         pub fn $name(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-            let Ok(request) = $request::decode(&mut Reader::new(&body), cx.head.version) else {
-                return Outcome::MALFORMED;
-            };
-            let topics = request.topics.iter().map(|topic| {
-                (topic.topic_id, topic.partitions.iter().map(|$row| ($row.partition, $operation)).collect())
-            });
-            start(cx, &request.group_id, topics.collect(), |cx, gather| {
-                let results = responses(gather).map(|(topic_id, rows)| {
-                    let partitions = rows.map(|(partition, Response { error, message, state: $state })| {
-                        let mut result = $name::PartitionResult { partition, ..Default::default() };
-                        if error.is_none() {
-                            $(result.$field = $value;)*
-                        }
-                        result.error_code = error.code();
-                        result.error_message = message.clone();
-                        result
+            struct Api;
+
+            impl Respond for Api {
+                fn response(gather: &Gather) -> impl Message<'_> {
+                    let results = responses(gather).map(|(topic_id, rows)| {
+                        let partitions = rows.map(|(partition, Response { error, message, state: $state })| {
+                            let mut result = $name::PartitionResult { partition, ..Default::default() };
+                            if error.is_none() {
+                                $(result.$field = $value;)*
+                            }
+                            result.error_code = error.code();
+                            result.error_message = message.clone();
+                            result
+                        });
+                        $name::$result { topic_id, partitions: partitions.collect() }
                     });
-                    $name::$result { topic_id, partitions: partitions.collect() }
+                    $name::$response { results: results.collect() }
+                }
+            }
+
+            let api = cx.head.key;
+            let planner = move |cx: &ReadCx<'_>, body: &[u8]| {
+                let request = $request::decode(&mut Reader::new(body), cx.version)?;
+                let topics = request.topics.iter().map(|topic| {
+                    let partitions = topic.partitions.iter().map(|$row| ($row.partition, $operation));
+                    (topic.topic_id, partitions.collect())
                 });
-                cx.respond($name::$response { results: results.collect() })
-            })
+                plan(cx, api, &request.group_id, topics.collect())
+            };
+            wide::start(cx, body, planner, wide::finish::<Api>)
         }
     };
 }
@@ -114,15 +126,16 @@ api! {
     }
 }
 
-fn start(cx: &mut Cx<'_>, group: &str, mut topics: Vec<Topic>, finish: Finish) -> Outcome {
+fn plan(cx: &ReadCx<'_>, api: ApiKey, group: &str, mut topics: Vec<Topic>) -> Result<Plan, PlanError> {
     let count: usize = topics.iter().map(|(_, partitions)| partitions.len()).sum();
     if count > keys_count_max(group) {
-        return Outcome::EXCESSIVE;
+        return Err(PlanError::Excessive);
     }
+    let mut plan = Plan::default();
     let is_allowed = cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
     if is_allowed {
-        cx.on_broker_request(None);
-        if cx.head.key == ApiKey::InitializeShareGroupState {
+        plan.push(PlanItem::FromBroker);
+        if api == ApiKey::InitializeShareGroupState {
             topics.retain(|(_, partitions)| !partitions.is_empty());
         }
         if group.is_empty() || topics.iter().any(|(_, partitions)| partitions.is_empty()) {
@@ -130,34 +143,41 @@ fn start(cx: &mut Cx<'_>, group: &str, mut topics: Vec<Topic>, finish: Finish) -
         }
     }
     let group = Arc::<str>::from(group);
-    let mut gather = cx.waiting.gather(cx.head, finish);
     let mut seen = Set::default();
     for (topic, partitions) in topics {
-        gather.topic("", topic);
-        let place_of = coordinators::share_states_of(cx.node, &group, topic);
+        plan.push(PlanItem::Topic(Box::default(), topic));
+        if partitions.is_empty() {
+            continue;
+        }
+        let hash_of = coordinators::share_key_hashes(&group, topic);
         for (partition, operation) in merge_duplicates(partitions) {
-            let row = gather.add_entry(partition);
-            let key = SharePartitionKey { group: Arc::clone(&group), topic, partition };
-            let code = match place_of.as_ref().map(|place_of| place_of(partition)) {
-                _ if !is_allowed => ErrorCode::ClusterAuthorizationFailed,
-                _ if !seen.insert((topic, partition)) => ErrorCode::InvalidRequest,
-                None => ErrorCode::NotCoordinator,
-                Some(place) => {
-                    let requester = Requester::row_of(cx.node.core, cx.request, row);
-                    coordinators::send_request_paced(
-                        cx.node,
-                        requester,
-                        place,
-                        Client::default(),
-                        Request { key, operation },
-                    );
-                    continue;
-                }
-            };
-            gather.fill(row, ShardResponse::ShareState(Box::new(Response::error(code))));
+            let rejected = |code| PlanItem::Rejected(partition, error_result(code));
+            plan.push(if !is_allowed {
+                rejected(ErrorCode::ClusterAuthorizationFailed)
+            } else if !seen.insert((topic, partition)) {
+                rejected(ErrorCode::InvalidRequest)
+            } else {
+                let key = SharePartitionKey { group: Arc::clone(&group), topic, partition };
+                PlanItem::ShareState(hash_of(partition), Request { key, operation })
+            });
         }
     }
-    cx.wait_for(gather)
+    Ok(plan)
+}
+
+/// Sends an operation to the coordinator of a key with this hash, and adds its entry.
+pub(super) fn send(cx: &mut Cx<'_>, gather: &mut Gather, hash: u32, request: Request) {
+    let row = gather.add_entry(request.key.partition);
+    let Some(key) = coordinators::share_state_of_hash(cx.node, hash) else {
+        gather.fill(row, error_result(ErrorCode::NotCoordinator));
+        return;
+    };
+    let requester = Requester::row_of(cx.node.core, cx.request, row);
+    coordinators::send_request_paced(cx.node, requester, key, Client::default(), request);
+}
+
+fn error_result(code: ErrorCode) -> ShardResponse {
+    ShardResponse::ShareState(Box::new(Response::error(code)))
 }
 
 /// Leaves one operation for each partition, in the position of its last.

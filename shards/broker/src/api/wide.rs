@@ -252,6 +252,7 @@ fn send(cx: &mut Cx<'_>, gather: &mut Gather, item: PlanItem) {
             cx.client.record_use(key, Access::Repeatable);
             send_group_marker(cx.node, requester, cx.head.version, key, marker);
         }
+        PlanItem::ShareState(hash, request) => super::share_state::send(cx, gather, hash, request),
         PlanItem::LogSizes(core, wanted) => {
             let row = gather.add_entry(i32::from(core.0));
             if let Some(result) = cx.request_log_sizes(row, core, wanted) {

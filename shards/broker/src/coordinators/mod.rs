@@ -28,6 +28,7 @@ mod served;
 pub mod transaction_errors;
 mod world;
 
+use std::fmt::{self, Write};
 use std::sync::Arc;
 
 use coordinator::messages::{Client, Kind};
@@ -117,27 +118,39 @@ pub fn coordinator_partition(node: &Node, topic: &str, name: &str) -> Option<Par
 /// The partition that holds the state of a share-partition, if the topic is there.
 #[must_use]
 pub fn share_state_of(node: &Node, key: &SharePartitionKey) -> Option<PartitionKey> {
-    coordinator_partition(node, SHARE_STATE_TOPIC, &key.to_string())
+    share_state_of_hash(node, KeyHash::default().and(key).0)
 }
 
-/// Like [`share_state_of`], for any partition of one topic. Formats and hashes the rest of the key only once.
-pub fn share_states_of(
-    node: &Node,
-    group: &str,
-    topic: Uuid,
-) -> Option<impl Fn(i32) -> PartitionKey + use<>> {
-    let states = node.topic_named(SHARE_STATE_TOPIC)?;
-    let id = states.id;
-    let count = states.initial_partitions;
-    let prefix = java::hash_code(&format!("{group}:{topic}:"));
-    Some(move |partition: i32| {
-        let digits = partition.to_string();
-        let hash = prefix.wrapping_mul(31_u32.wrapping_pow(digits.len() as u32));
-        PartitionKey {
-            topic: id,
-            partition: partition_of_hash(hash.wrapping_add(java::hash_code(&digits)), count),
-        }
-    })
+/// Like [`share_state_of`], for a result of [`share_key_hashes`].
+#[must_use]
+pub fn share_state_of_hash(node: &Node, hash: u32) -> Option<PartitionKey> {
+    let topic = node.topic_named(SHARE_STATE_TOPIC)?;
+    Some(PartitionKey { topic: topic.id, partition: partition_of_hash(hash, topic.initial_partitions) })
+}
+
+/// The hash of the coordinator key of any partition of one topic. Hashes the rest of the key only once.
+pub fn share_key_hashes(group: &str, topic: Uuid) -> impl Fn(i32) -> u32 + use<> {
+    let prefix = KeyHash::default().and(format_args!("{group}:{topic}:"));
+    move |partition: i32| prefix.and(partition).0
+}
+
+/// The [`java::hash_code`] of a text that is formatted without an allocation.
+#[derive(Clone, Copy, Default)]
+struct KeyHash(u32);
+
+impl KeyHash {
+    fn and(mut self, text: impl fmt::Display) -> Self {
+        write!(self, "{text}").expect("a hash takes any text");
+        self
+    }
+}
+
+impl Write for KeyHash {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        self.0 =
+            text.encode_utf16().fold(self.0, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
+        Ok(())
+    }
 }
 
 /// The partitions of a coordinators' topic that this broker leads.

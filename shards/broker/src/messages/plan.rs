@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use coordinator::messages::Marker;
+use coordinator::share_state;
 use protocol::Uuid;
 use protocol::wire::DecodeError;
 
@@ -26,6 +27,8 @@ pub enum PlanItem {
     Request(PartitionKey, PartitionRequest),
     /// An entry for the group coordinator of a partition of `__consumer_offsets`.
     GroupMarker(PartitionKey, Marker),
+    /// An entry for the share coordinator of the key with this hash.
+    ShareState(u32, share_state::Request),
     /// An entry for the sizes of some or all logs of a shard.
     LogSizes(CoreId, Option<Vec<PartitionKey>>),
     /// Tells every shard the log dirs for partitions that this broker does not have yet.

@@ -444,3 +444,36 @@ fn a_write_with_an_invalid_state_batch_changes_nothing() {
     }
     assert_eq!(read(&mut rig, 0), "0");
 }
+
+#[test]
+fn share_group_state_of_many_partitions_is_planned_in_a_job_and_sent_in_steps() {
+    let mut rig = Rig::shards_of(Shape { shards: 2, ..Shape::default() });
+    rig.topic("t", TOPIC, 1);
+    rig.apply(&Vec::from_iter((1..1_000).map(|index| partition_in(0, TOPIC, index, &[2], &[2], 2))));
+    rig.topic("__share_group_state", STATE, 3);
+    let partitions = (0..=1_000).map(|partition| initialize::PartitionData {
+        partition,
+        state_epoch: 1,
+        start_offset: partition.into(),
+    });
+    let topics =
+        vec![initialize::InitializeStateData { topic_id: uuid(TOPIC), partitions: partitions.collect() }];
+    let response =
+        rig.request_and_wait(0, &InitializeShareGroupStateRequest { group_id: "g".into(), topics });
+    let rows =
+        Vec::from_iter(response.results[0].partitions.iter().map(|row| (row.partition, row.error_code)));
+    assert_eq!(rows, Vec::from_iter((0..1_000).map(|partition| (partition, 0)).chain([(1_000, 3)])));
+    let mut counts = rig.running().shard(0).unwrap().deferred_counts();
+    counts += rig.running().shard(1).unwrap().deferred_counts();
+    assert_eq!((counts.wide_request_steps, counts.responses), (33, 1));
+    assert_eq!(summary(&mut rig, 999), (0, 1, 0, 999, 0));
+}
+
+#[test]
+fn hash_of_a_share_partition_is_that_of_its_coordinator_key() {
+    for (group, partition) in [("g", 0), ("a:\u{e4}\u{1f600}", 12_345), ("", -1)] {
+        let key = SharePartitionKey { group: group.into(), topic: uuid(TOPIC), partition };
+        let hash = broker::coordinators::share_key_hashes(group, key.topic)(partition);
+        assert_eq!(hash, metadata::config::java::hash_code(&key.to_string()));
+    }
+}
