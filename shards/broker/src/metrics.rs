@@ -244,6 +244,8 @@ pub struct DeferredCounts {
     pub message_slices: u64,
     /// Slices of the share-partitions of a wide ShareFetch.
     pub share_slices: u64,
+    /// ShareFetch and ShareAcknowledge requests that a job decoded.
+    pub share_requests: u64,
 }
 
 impl std::ops::AddAssign for DeferredCounts {
@@ -267,6 +269,7 @@ impl std::ops::AddAssign for DeferredCounts {
         self.verification_steps += other.verification_steps;
         self.message_slices += other.message_slices;
         self.share_slices += other.share_slices;
+        self.share_requests += other.share_requests;
     }
 }
 

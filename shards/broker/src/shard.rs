@@ -209,7 +209,7 @@ impl Shard {
             JobResult::ReadOnly(request, ..) | JobResult::CommitChecked(request, _) => *request,
             JobResult::Planned(request, _) | JobResult::Encoded(request, _) => *request,
             JobResult::ForwardChecked(request, _) | JobResult::NewSession(request, _) => *request,
-            JobResult::AuthorizedBody(request, _) => *request,
+            JobResult::AuthorizedBody(request, _) | JobResult::ShareDecoded(request, _) => *request,
             JobResult::TelemetrySubscribed(found) => found.request,
             JobResult::TelemetryPushed(pushed) => pushed.request,
             _ => return None,
@@ -267,6 +267,10 @@ impl Shard {
             }
             JobResult::GroupsDecoded(request, groups) => {
                 self.wake(now, request, Wake::Groups(groups), effects)
+            }
+            JobResult::ShareDecoded(request, decoded) => {
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.on_share_decoded(&mut turn, request, decoded);
             }
             JobResult::AuthenticationStep(step) => {
                 let conn = self.requests.connections().on_authentication_step(*step);

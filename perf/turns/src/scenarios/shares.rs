@@ -98,7 +98,7 @@ fn acquire(host: &mut Host, name: &'static str, epoch: &mut i32) -> Vec<ShareFet
 fn wide_member(host: &mut Host) {
     let count = partitions_count(host);
     let resource = Resource { kind: ResourceKind::GROUP, name: GROUP.to_owned() };
-    host.apply([cluster::config(resource, "share.auto.offset.reset", "latest")]);
+    host.apply([cluster::config(resource.clone(), "share.auto.offset.reset", "latest")]);
     let request = ShareGroupHeartbeatRequest {
         group_id: GROUP.into(),
         member_id: member_id(0),
@@ -141,6 +141,9 @@ fn wide_member(host: &mut Host) {
     };
     host.measure_request("share_acknowledgement_of_many_partitions", &request);
     assert_eq!(host.report().share.acknowledged.iter().sum::<u64>(), count as u64);
+
+    let config = cluster::config(resource, "share.isolation.level", "read_committed");
+    host.measure_change("share_group_config_changes", [config]);
 
     let request = ShareAcknowledgeRequest { share_session_epoch: -1, topics: Vec::new(), ..request };
     host.measure_request("share_session_closes", &request);

@@ -42,6 +42,7 @@ use crate::messages::plan::Planned;
 use crate::messages::quota::QuotaKind;
 use crate::messages::read_only::ReadOnlyResult;
 use crate::messages::request_head::RequestHead;
+use crate::messages::share::DecodedShareRequest;
 use crate::messages::timer::Timer;
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
@@ -268,6 +269,24 @@ impl Requests {
         }
     }
 
+    /// Continues a large ShareFetch or ShareAcknowledge after its job. It does not wait for records if its
+    /// client has left meanwhile.
+    pub fn on_share_decoded(
+        &mut self,
+        turn: &mut Turn<'_>,
+        request: RequestRef,
+        mut decoded: Box<DecodedShareRequest>,
+    ) {
+        turn.node.audit.add(std::mem::take(&mut decoded.decisions));
+        if !self.shared.waiting.has(request) {
+            return super::share::on_abandoned(turn.node, request, *decoded);
+        }
+        self.wake(turn, request, Wake::ShareDecoded(decoded));
+        if self.connections.is_input_closed(request.conn) {
+            self.wake(turn, request, Wake::Expedite);
+        }
+    }
+
     /// Resumes a connection whose send queue is nearly empty.
     pub fn on_drained(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
         self.connections.on_drained(conn);
@@ -282,7 +301,13 @@ impl Requests {
     pub fn on_closed(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
         let Shared { waiting, fetch_sessions, telemetry, .. } = &mut self.shared;
         telemetry.leave(conn);
-        if let Some(tag) = self.connections.client_mut(conn).and_then(|client| client.share_tag.take()) {
+        if let Some(tag) = self.connections.client_mut(conn).and_then(|client| client.share_tag.take())
+            && !self
+                .connections
+                .current(conn)
+                .and_then(|it| waiting.get(it))
+                .is_some_and(super::share::is_decoding)
+        {
             super::share::on_disconnected(turn.node, tag);
         }
         let session_id = self.connections.client(conn).map_or(0, |client| client.fetch_session);

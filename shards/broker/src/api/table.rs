@@ -131,8 +131,8 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     DescribeTopicPartitions:               ReadOnly(describe_topic_partitions::serve),   Unsupported;
     ShareGroupHeartbeat:                   Shard(share::heartbeat),                      Unsupported;
     ShareGroupDescribe:                    Shard(share::describe),                       Unsupported;
-    ShareFetch:                            Shard(super::share::fetch),                   Unsupported;
-    ShareAcknowledge:                      Shard(super::share::acknowledge),             Unsupported;
+    ShareFetch:                            Shard(super::share::start),                   Unsupported;
+    ShareAcknowledge:                      Shard(super::share::start),                   Unsupported;
     AddRaftVoter:                          Controller,                                   Raft;
     RemoveRaftVoter:                       Controller,                                   Raft;
     UpdateRaftVoter:                       Unsupported,                                       Raft;

@@ -18,7 +18,7 @@ use crate::api::groups::share_offsets::{self, Lookup};
 use crate::api::groups::sliced::{self, Sliced};
 use crate::api::produce::{self, wide::Planning};
 use crate::api::read_only::{self, ReadOnlyQueue};
-use crate::api::share::ShareWait;
+use crate::api::share::{self, ShareWait};
 use crate::api::telemetry;
 use crate::api::transactions::{self, Spread};
 use crate::api::unknown_partitions::UnknownPartitions;
@@ -34,7 +34,7 @@ use crate::messages::peer::PeerError;
 use crate::messages::read_only::ReadOnlyResult;
 use crate::messages::request_head::RequestHead;
 use crate::messages::security::SecurityVerdicts;
-use crate::messages::share::ShareResponse;
+use crate::messages::share::{DecodedShareRequest, ShareResponse};
 use crate::messages::telemetry::{NewSubscription, PushedMetrics};
 use crate::messages::timer::{Timer, Wheel};
 
@@ -70,7 +70,7 @@ pub enum Wait {
     CoordinatorTopic(Box<find_coordinator::Pending>),
     /// A block of producer ids.
     ProducerId(RequestHead),
-    /// The job that encodes its response body, checks its offsets, or builds its fetch session.
+    /// The job that decodes or checks it, encodes its response body, or builds its fetch session.
     Body(RequestHead),
     /// The job of another read-only request; the request body is kept.
     ReadOnlyQueue(RequestHead, BytesMut),
@@ -96,6 +96,8 @@ pub enum Wake {
     Validated(Box<ValidatedBatch>),
     /// A job has decoded a request about groups.
     Groups(Option<Box<DecodedGroups>>),
+    /// A job has decoded a ShareFetch or a ShareAcknowledge.
+    ShareDecoded(Box<DecodedShareRequest>),
     SecurityValidated(Box<SecurityVerdicts>),
     /// A cold read has completed.
     Read(Token, IoResult<Bytes>),
@@ -256,6 +258,7 @@ impl Wait {
                 share.expedite(cx.node, cx.request);
                 cx.wait(Self::Share(share))
             }
+            (Self::Body(_), Wake::ShareDecoded(decoded)) => share::on_decoded(cx, decoded.result),
             (Self::Stream(stream), Wake::Complete) => stream::resume(cx, stream),
             (Self::Stream(stream), Wake::Drained) => stream::on_drained(cx, stream),
             (Self::Session(_, body), Wake::Session(id, session)) => {

@@ -30,7 +30,7 @@ use super::plan::Planned;
 use super::quorum::QuorumJobResult;
 use super::read_only::ReadOnlyResult;
 use super::security::SecurityVerdicts;
-use super::share::ShareJobResult;
+use super::share::{DecodedShareRequest, ShareJobResult};
 use super::telemetry::{NewSubscription, PushedMetrics};
 use super::tiered::TieredJobResult;
 
@@ -100,6 +100,8 @@ pub enum JobResult {
     GroupsDecoded(RequestRef, Option<Box<DecodedGroups>>),
     /// An AddPartitionsToTxn for many partitions.
     VerificationBuilt(Token, Box<AddPartitionsToTxnTransaction<'static>>),
+    /// A large ShareFetch or ShareAcknowledge was decoded.
+    ShareDecoded(RequestRef, Box<DecodedShareRequest>),
     SecurityValidated(Box<SecurityVerdicts>),
     TelemetrySubscribed(Box<NewSubscription>),
     TelemetryPushed(Box<PushedMetrics>),

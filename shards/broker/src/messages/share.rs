@@ -7,9 +7,10 @@ use bytes::{Bytes, BytesMut};
 use protocol::{ErrorCode, Mono, Offset, ProducerId};
 use storage::{FileRef, ReadRange};
 
+use super::audit::Decisions;
 use super::ids::{CoreId, PartitionKey, RequestRef, Requester};
 use super::io::IoResult;
-use super::share_session::{Holder, SharedSession};
+use super::share_session::{Holder, LastSession, SharedSession};
 
 /// The shard that opens, changes and closes all share sessions of the broker.
 pub const SESSIONS_SHARD: CoreId = CoreId(0);
@@ -24,6 +25,31 @@ pub struct ConnectionTag(pub u64);
 
 /// A pending ShareFetch: the shard of its connection, and the request there.
 pub type FetchId = (CoreId, RequestRef);
+
+/// A valid ShareFetch or ShareAcknowledge of a client that may read its group.
+pub struct ShareRequest {
+    pub group: Arc<str>,
+    pub member: Arc<str>,
+    pub epoch: i32,
+    pub acknowledgements: Vec<(PartitionKey, Result<Vec<Acknowledgement>, ErrorCode>)>,
+    /// Those for partitions that do not exist or may not be read have been replaced by errors.
+    pub are_acknowledgements_authorized: bool,
+    /// `None` for ShareAcknowledge.
+    pub update: Option<SessionUpdate>,
+    /// `None` if the request asks for no records. The broker's limits are not applied yet.
+    pub demand: Option<Demand>,
+    pub wait_ms_max: i32,
+}
+
+/// The result of the job for a large request.
+pub struct DecodedShareRequest {
+    /// `None` if the request is malformed.
+    pub result: Option<Result<ShareRequest, ErrorCode>>,
+    pub decisions: Decisions,
+    /// The connection's last session and its tag, in case it has closed meanwhile.
+    pub session: LastSession,
+    pub connection: Option<ConnectionTag>,
+}
 
 /// A variant with a requester gets exactly one [`ShareResponse`].
 pub enum ShareMessage {

@@ -20,6 +20,15 @@ impl Node {
         }
     }
 
+    /// Like [`Self::send_paced`], but the message overtakes none that waits for a step.
+    pub fn send_in_order(&mut self, to: CoreId, message: Mesh) {
+        if self.paced.is_empty() {
+            self.send_paced(to, message);
+        } else {
+            self.send_later(to, message);
+        }
+    }
+
     /// Queues a message behind those that wait for a step.
     pub fn send_later(&mut self, to: CoreId, message: Mesh) {
         if self.paced.is_empty() {

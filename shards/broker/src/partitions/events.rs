@@ -116,6 +116,7 @@ impl Partitions {
             | JobResult::CoordinatorReturned(_)
             | JobResult::GroupsDecoded(..)
             | JobResult::VerificationBuilt(..)
+            | JobResult::ShareDecoded(..)
             | JobResult::SecurityValidated(_)
             | JobResult::TelemetrySubscribed(_)
             | JobResult::TelemetryPushed(_)

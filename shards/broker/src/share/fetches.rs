@@ -88,9 +88,9 @@ impl Shares {
     /// due.
     pub(super) fn serve(&mut self, turn: &mut Turn<'_>, token: Token) {
         let mut index = 0;
-        while let Some(partition) = self.partitions.get_mut(&token)
-            && let Some(&id) = partition.fetches.get(index)
-        {
+        while let Some(partition) = self.partitions.get_mut(&token) {
+            partition.refresh_settings(turn);
+            let Some(&id) = partition.fetches.get(index) else { break };
             let fetch = &self.fetches[&id];
             let key = partition.origin.key;
             match partition.fetch(turn, &fetch.demand, fetch.generation, fetch.is_probe) {

@@ -260,11 +260,10 @@ impl Shares {
             let settings = self.settings.get(turn.node, group);
             for token in tokens.values() {
                 let Some(partition) = self.partitions.get_mut(token) else { continue };
-                if *partition.settings != *settings {
-                    partition.source.reset(turn, partition.origin);
+                if partition.next_settings.is_some() || *partition.settings != *settings {
+                    partition.next_settings = Some(Arc::clone(&settings));
                     changed.push(*token);
                 }
-                partition.settings = Arc::clone(&settings);
             }
         }
         let tokens = delta.topics.iter().filter_map(|topic| self.topics.get(&topic.topic.id)).flatten();
@@ -277,7 +276,7 @@ impl Shares {
                 self.unload_if_ended(turn, token);
             }
         }
-        changed.into_iter().for_each(|token| self.serve(turn, token));
+        changed.into_iter().for_each(|token| self.serve_later(turn, token));
     }
 
     #[must_use]
@@ -313,6 +312,7 @@ impl Shares {
         assert_eq!(self.topics.values().map(Set::len).sum::<usize>(), self.partitions.len());
         for partition in self.partitions.values() {
             partition.window.check();
+            assert!(partition.is_unserved || partition.next_settings.is_none(), "new settings have no step");
             assert!(
                 partition.fetches.iter().all(|id| self.fetches.contains_key(id)),
                 "a completed fetch is queued"
@@ -320,7 +320,7 @@ impl Shares {
         }
     }
 
-    /// The share-partition of the current leader epoch, if it is in memory.
+    /// The share-partition of the current leader epoch, if it is in memory. The caller must settle it.
     fn find(
         &mut self,
         turn: &mut Turn<'_>,
@@ -332,7 +332,8 @@ impl Shares {
         let Some(&token) = self.groups.get(group).and_then(|tokens| tokens.get(&key)) else {
             return Ok(None);
         };
-        if self.partitions[&token].origin.epoch == epoch {
+        if let Some(partition) = self.partitions.get_mut(&token).filter(|it| it.origin.epoch == epoch) {
+            partition.refresh_settings(turn);
             return Ok(Some(token));
         }
         self.unload(turn, token, ErrorCode::NotLeaderOrFollower);
@@ -383,6 +384,10 @@ impl Shares {
         let Some(partition) = self.partitions.get_mut(&token) else { return };
         if !partition.is_listed && partition.may_send(turn.now.mono) {
             partition.is_listed = true;
+            // The writes of many share-partitions count towards the steps that have caused them.
+            if self.unwritten.len() >= turn.node.identity.slices.step_count {
+                self.finish(turn);
+            }
             self.unwritten.push(token);
         } else if partition.may_unload(turn.now.mono) {
             self.unload(turn, token, ErrorCode::NotLeaderOrFollower);

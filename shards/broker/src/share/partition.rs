@@ -35,6 +35,8 @@ use crate::turn::Turn;
 const RETRY_BACKOFF_MS: i64 = 200;
 /// A share-partition without requests for this long is unloaded.
 const IDLE_MS: i64 = 600_000;
+/// Spreads those timers over the slots of the timer wheel, since removing a timer searches its slot.
+const IDLE_JITTER_MS: u64 = 256;
 /// After this long without requests, the next fetch loads the state again. The group may have become empty
 /// meanwhile although a session stayed open, and its offsets may have been altered or deleted. It is well
 /// below a member's session timeout.
@@ -44,6 +46,8 @@ pub struct SharePartition {
     pub origin: Origin,
     pub group: Arc<str>,
     pub settings: Arc<Settings>,
+    /// The group's configs have changed. A step applies them, or an earlier request.
+    pub next_settings: Option<Arc<Settings>>,
     pub window: Window,
     pub source: Source,
     pub dead_letters: Option<Box<DeadLetters>>,
@@ -102,6 +106,7 @@ impl SharePartition {
             group,
             window: Window::load(Offset::NONE, &[], &settings.limits),
             settings,
+            next_settings: None,
             source: Source::default(),
             dead_letters: None,
             dead_letter_outage: None,
@@ -119,6 +124,13 @@ impl SharePartition {
             used_at: now,
             timer_at: Mono::NEVER,
         })
+    }
+
+    pub fn refresh_settings(&mut self, turn: &mut Turn<'_>) {
+        if let Some(settings) = self.next_settings.take() {
+            self.source.reset(turn, self.origin);
+            self.settings = settings;
+        }
     }
 
     /// Acquires records, or starts what has to come first.
@@ -384,7 +396,7 @@ impl SharePartition {
         self.window.shrink();
         let letters_at = self.dead_letters.as_ref().map_or(Mono::NEVER, |letters| letters.retry_at);
         let deadlines = [self.window.deadline(), self.source.deadline(), self.retry_at, letters_at];
-        let next = deadlines.into_iter().filter(|at| *at > now).fold(now.after_ms(IDLE_MS), Mono::min);
+        let next = deadlines.into_iter().filter(|at| *at > now).fold(idle_check_at(turn), Mono::min);
         self.wake_at(turn, next);
     }
 
@@ -464,7 +476,8 @@ impl SharePartition {
         if self.stage == Stage::Unloaded && self.retry_at <= turn.now.mono {
             self.stage = Stage::ReadingState;
             self.busy_since = turn.now.mono;
-            self.wake_at(turn, turn.now.mono.after_ms(IDLE_MS));
+            let at = idle_check_at(turn);
+            self.wake_at(turn, at);
             self.read(turn);
         }
     }
@@ -474,7 +487,7 @@ impl SharePartition {
         self.send(turn, Operation::Read { leader_epoch: self.origin.epoch.0 });
     }
 
-    fn is_active(&self) -> bool {
+    pub fn is_active(&self) -> bool {
         matches!(self.stage, Stage::Active | Stage::Verifying)
     }
 
@@ -552,4 +565,8 @@ impl SharePartition {
             turn.node.timers.remove(self.timer_at, &Timer::SharePartition(self.origin.token));
         }
     }
+}
+
+fn idle_check_at(turn: &mut Turn<'_>) -> Mono {
+    turn.now.mono.after_ms(IDLE_MS + turn.node.rng.below(IDLE_JITTER_MS) as i64)
 }

@@ -1,8 +1,8 @@
 //! A ShareFetch's visit to this shard's share-partitions: it acquires what they have, or else starts to wait
 //! (`fetches`).
 //!
-//! A visit to thousands of share-partitions takes a slice of them in each step (`budget.rs`). So does any
-//! other event that concerns them all.
+//! A visit to thousands of share-partitions takes a slice of them in each step (`budget.rs`), as does one that
+//! has to load many. So does any other event that concerns them all.
 //!
 //! Invariants:
 //! - an unfinished visit has a step pending, and ends when its fetch is cancelled or its session closes;
@@ -85,6 +85,9 @@ impl Shares {
             return self.continue_visit(turn, visit);
         }
         let progress = self.visit(turn, &mut visit, count);
+        if matches!(progress, Progress::Unfinished) {
+            return self.end_slice(turn, visit, 0, progress);
+        }
         let visited = [&visit.healthy[..], &visit.failed].concat();
         if matches!(progress, Progress::Ready) {
             visited.into_iter().for_each(|token| self.settle(turn, token));
@@ -98,6 +101,11 @@ impl Shares {
     pub(super) fn continue_visit(&mut self, turn: &mut Turn<'_>, mut visit: Visit) {
         let before_count = visit.healthy.len();
         let progress = self.visit(turn, &mut visit, turn.node.identity.slices.step_count);
+        self.end_slice(turn, visit, before_count, progress);
+    }
+
+    /// Earlier slices have visited `before_count` of the healthy share-partitions.
+    fn end_slice(&mut self, turn: &mut Turn<'_>, mut visit: Visit, before_count: usize, progress: Progress) {
         for token in std::mem::take(&mut visit.failed).iter().chain(&visit.healthy[before_count..]) {
             match progress {
                 // The probe's request comes for these records.
@@ -163,13 +171,17 @@ impl Shares {
         }
     }
 
-    /// Tries the next `count` partitions of the request.
+    /// Tries the next `count` partitions of the request, of which a step's worth may have to be loaded.
     fn visit(&mut self, turn: &mut Turn<'_>, visit: &mut Visit, count: usize) -> Progress {
         let FetchRequest { group, generation, partitions: keys, demand, deadline, is_probe, .. } =
             &mut visit.request;
+        let mut loads_count = 0;
         for &key in keys[visit.next..].iter().take(count) {
             if visit.reads_count == READS_COUNT_MAX {
                 return Progress::Finished;
+            }
+            if loads_count == turn.node.identity.slices.step_count {
+                return Progress::Unfinished;
             }
             visit.next += 1;
             let attempt: Result<Attempt, ErrorCode> = self.open(turn, group, key).and_then(|partition| {
@@ -177,6 +189,7 @@ impl Shares {
                 let tokens = if attempt.is_ok() { &mut visit.healthy } else { &mut visit.failed };
                 tokens.push(partition.origin.token);
                 visit.reads_count += usize::from(partition.source.is_reading());
+                loads_count += usize::from(!partition.is_active());
                 attempt
             });
             match attempt {

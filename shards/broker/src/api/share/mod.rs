@@ -4,51 +4,57 @@
 //! its acknowledgements go to the owners of their partitions, and a ShareFetch acquires records (`acquire`).
 //! The response waits for both. Records leave by `sendfile`, as for a Fetch.
 //!
+//! A large request is decoded in a job, which also authorizes its acknowledgements.
+//!
+//! Invariant: the acknowledgements of a request that continues its connection's last session are sent before
+//! the end of that connection closes the session.
+//!
 //! Versions: 2 acquire modes (KIP-1206), renewal of locks (KIP-1222).
 
 mod acquire;
+mod decode;
 mod response;
 
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use protocol::client::share_acknowledge::ShareAcknowledgeRequest;
-use protocol::client::share_fetch::ShareFetchRequest;
 use protocol::enums::{AclOperation, ResourceType};
-use protocol::wire::Reader;
-use protocol::{ErrorCode, Mono, Offset, PartitionIndex, Uuid};
+use protocol::{ApiKey, ErrorCode, Mono, Uuid};
 
 use super::waiting::Wait;
+use super::wide::PARTITION_SIZE;
 use super::{Cx, Outcome};
+use crate::connections::authorization::Authority;
 use crate::coordinators::has_share_groups;
+use crate::messages::client::Client;
 use crate::messages::ids::{CoreId, PartitionKey, RequestRef, Requester};
+use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::mesh::Mesh;
 use crate::messages::quota::QuotaKind;
 use crate::messages::request_head::RequestHead;
 use crate::messages::share::{
-    AcknowledgeType, Acknowledgement, ConnectionTag, Demand, Failure, Records, SESSIONS_SHARD,
-    SessionRequest, SessionState, SessionUpdate, ShareMessage, ShareResponse, WAITING_ROWS_COUNT_MAX,
+    ConnectionTag, DecodedShareRequest, Failure, Records, SESSIONS_SHARD, SessionRequest, SessionState,
+    ShareMessage, ShareRequest, ShareResponse, WAITING_ROWS_COUNT_MAX,
 };
-use crate::messages::share_session::{Holder, LastSession};
+use crate::messages::share_session::{LastSession, SharedSession};
 use crate::messages::usage::Access;
 use crate::node::Node;
 use crate::node::moves::REQUEST_VOTES;
+use crate::node::snapshot::Snapshot;
 use acquire::Acquisition;
+use decode::Decoder;
 
-/// The length of a UUID in its usual form.
-const MEMBER_ID_CHARS_MAX: usize = 36;
 const FINAL_EPOCH: i32 = -1;
+/// About the size of a request without topics.
+const EMPTY_REQUEST_SIZE: usize = 64;
 
 /// A pending ShareFetch or ShareAcknowledge.
 pub struct ShareWait {
     pub head: RequestHead,
-    group: Arc<str>,
-    member: Arc<str>,
-    is_final: bool,
+    /// Its acknowledgements are held until the share session is validated. They then become the leading
+    /// entries of `rows`.
+    request: ShareRequest,
     lock_duration_ms: i32,
-    /// The acknowledgements for the leading entries of `rows`. They are held until the share session is
-    /// validated.
-    unsent: Vec<Result<Vec<Acknowledgement>, ErrorCode>>,
     /// Acknowledgements in flight.
     pending_count: usize,
     /// `None` if the request acquires nothing, or has finished doing so.
@@ -69,119 +75,88 @@ impl Row {
     }
 }
 
-/// Starts a ShareFetch.
-pub fn fetch(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let Ok(request) = ShareFetchRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::MALFORMED;
-    };
-    let epoch = request.share_session_epoch;
-    let mut wait = match ShareWait::new(cx, request.group_id.as_deref(), request.member_id.as_deref(), epoch)
-    {
-        Ok(wait) => wait,
-        Err(error) => return response::reject(cx, error),
-    };
-    let mut update = SessionUpdate::default();
-    for topic in &request.topics {
-        for partition in &topic.partitions {
-            let key = key_of(topic.topic_id, partition.partition_index);
-            update.wanted.push(key);
-            let batches = partition.acknowledgement_batches.iter();
-            if batches.len() > 0 {
-                let batches = batches.map(|it| (it.first_offset, it.last_offset, &it.acknowledge_types[..]));
-                wait.add(key, parse(batches, request.is_renew_ack));
-            }
+/// Starts a ShareFetch or a ShareAcknowledge.
+pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
+    let head = cx.head;
+    let has_share_groups = has_share_groups(cx.node);
+    if body.len() <= EMPTY_REQUEST_SIZE + cx.node.identity.slices.inline_entries_count * PARTITION_SIZE {
+        let result = Decoder { node: &*cx.node, client: cx.client, has_share_groups }.decode(head, &body);
+        return on_decoded(cx, result);
+    }
+    let request = cx.request;
+    let node = cx.node.snapshot();
+    let client = cx.client.detached();
+    cx.node.metrics.deferred.share_requests += 1;
+    cx.effects.job(JobQueue::Large, move |_| {
+        let mut result = Decoder { node: &node, client: &client, has_share_groups }.decode(head, &body);
+        if let Some(Ok(decoded)) = &mut result {
+            authorize_acknowledgements(&node, &client, decoded);
         }
-    }
-    for topic in &request.forgotten_topics_data {
-        update.forgotten.extend(topic.partitions.iter().map(|index| key_of(topic.topic_id, *index)));
-    }
-    for keys in [&mut update.wanted, &mut update.forgotten] {
-        keys.sort_unstable();
-        keys.dedup();
-    }
-    let limits = [request.max_wait_ms, request.min_bytes, request.max_bytes, request.max_records];
-    if request.max_records < 0
-        || !(0..=1).contains(&request.share_acquire_mode)
-        || (request.is_renew_ack && limits != [0; 4])
-        || (epoch == 0 && !wait.unsent.is_empty())
-    {
-        return response::reject(cx, ErrorCode::InvalidRequest);
-    }
-    if !wait.is_final && request.max_records > 0 {
-        let mut bytes_max =
-            request.max_bytes.min(cx.node.identity.config.fixed.fetch_max_bytes).max(0) as u32;
-        if cx.node.quotas.are_set(QuotaKind::Fetch) {
-            bytes_max = bytes_max.min(cx.client.burst_max(cx.node, QuotaKind::Fetch) as u32);
-        }
-        let demand = Demand {
-            holder: Holder(0),
-            records_max: request.max_records.into(),
-            is_exact: request.share_acquire_mode == 1,
-            batch_size: request.batch_size.into(),
-            bytes_min: (request.min_bytes.max(0) as u32).min(bytes_max),
-            bytes_max,
-            is_first: true,
+        let decoded = DecodedShareRequest {
+            result,
+            decisions: node.audit.take(),
+            session: client.share_session,
+            connection: client.share_tag,
         };
-        wait.acquisition =
-            Some(Acquisition::new(demand, cx.now.mono.after_ms(request.max_wait_ms.max(0).into())));
-    }
-    wait.request_session(cx, epoch, Some(update))
+        JobResult::ShareDecoded(request, Box::new(decoded))
+    });
+    cx.wait(Wait::Body(head))
 }
 
-/// Starts a ShareAcknowledge.
-pub fn acknowledge(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let Ok(request) = ShareAcknowledgeRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::MALFORMED;
+/// `None` stands for a malformed request.
+pub fn on_decoded(cx: &mut Cx<'_>, result: Option<Result<ShareRequest, ErrorCode>>) -> Outcome {
+    let request = match result {
+        None => return Outcome::MALFORMED,
+        Some(Err(error)) => return response::reject(cx, error),
+        Some(Ok(request)) => request,
     };
-    let epoch = request.share_session_epoch;
-    let mut wait = match ShareWait::new(cx, request.group_id.as_deref(), request.member_id.as_deref(), epoch)
+    let acquisition = request.demand.filter(|_| request.epoch != FINAL_EPOCH).map(|mut demand| {
+        demand.bytes_max = demand.bytes_max.min(cx.node.identity.config.fixed.fetch_max_bytes.max(0) as u32);
+        if cx.node.quotas.are_set(QuotaKind::Fetch) {
+            demand.bytes_max = demand.bytes_max.min(cx.client.burst_max(cx.node, QuotaKind::Fetch) as u32);
+        }
+        demand.bytes_min = demand.bytes_min.min(demand.bytes_max);
+        Acquisition::new(demand, cx.now.mono.after_ms(request.wait_ms_max.into()))
+    });
+    let head = cx.head;
+    let wait =
+        ShareWait { head, request, lock_duration_ms: 0, pending_count: 0, acquisition, rows: Vec::new() };
+    Box::new(wait).request_session(cx)
+}
+
+/// Whether a job decodes this request. If its connection closes, [`on_abandoned`] closes the sessions.
+#[must_use]
+pub fn is_decoding(wait: &Wait) -> bool {
+    matches!(wait, Wait::Body(RequestHead { key: ApiKey::ShareFetch | ApiKey::ShareAcknowledge, .. }))
+}
+
+/// Sends the acknowledgements of a request whose connection has closed during its job. The results are
+/// dropped.
+pub fn on_abandoned(node: &mut Node, request: RequestRef, decoded: DecodedShareRequest) {
+    if let Some(Ok(abandoned)) = decoded.result
+        && let Some(session) = last_session(&decoded.session, &abandoned)
+        && (abandoned.epoch == FINAL_EPOCH || session.advance(abandoned.epoch))
     {
-        Ok(wait) => wait,
-        Err(error) => return response::reject(cx, error),
-    };
-    for topic in &request.topics {
-        for partition in &topic.partitions {
-            let batches = partition.acknowledgement_batches.iter();
-            let batches = batches.map(|it| (it.first_offset, it.last_offset, &it.acknowledge_types[..]));
-            wait.add(key_of(topic.topic_id, partition.partition_index), parse(batches, request.is_renew_ack));
+        let requester = Requester::row_of(node.core, request, 0);
+        for (key, acknowledgements) in abandoned.acknowledgements {
+            let Some(acknowledgements) = acknowledgements.ok().filter(|it| !it.is_empty()) else { continue };
+            let group = Arc::clone(&session.group);
+            let holder = session.holder;
+            let message = ShareMessage::Acknowledge { requester, group, holder, key, acknowledgements };
+            node.send_paced(node.identity.owner(key), Mesh::Share(Box::new(message)));
         }
     }
-    wait.request_session(cx, epoch, None)
+    if let Some(connection) = decoded.connection {
+        on_disconnected(node, connection);
+    }
 }
 
 /// A connection that has opened share sessions has closed.
 pub fn on_disconnected(node: &mut Node, connection: ConnectionTag) {
-    send(node, SESSIONS_SHARD, ShareMessage::Disconnected(connection));
+    node.send_in_order(SESSIONS_SHARD, Mesh::Share(Box::new(ShareMessage::Disconnected(connection))));
 }
 
 impl ShareWait {
-    fn new(
-        cx: &Cx<'_>,
-        group: Option<&str>,
-        member: Option<&str>,
-        epoch: i32,
-    ) -> Result<Box<Self>, ErrorCode> {
-        if !has_share_groups(cx.node) {
-            return Err(ErrorCode::UnsupportedVersion);
-        }
-        let group = group.ok_or(ErrorCode::InvalidRequest)?;
-        if !cx.client.allows(cx.node, AclOperation::Read, ResourceType::Group, group) {
-            return Err(ErrorCode::GroupAuthorizationFailed);
-        }
-        let member = member.filter(|id| (1..=MEMBER_ID_CHARS_MAX).contains(&id.chars().count()));
-        Ok(Box::new(Self {
-            head: cx.head,
-            group: group.into(),
-            member: member.ok_or(ErrorCode::InvalidRequest)?.into(),
-            is_final: epoch == FINAL_EPOCH,
-            lock_duration_ms: 0,
-            unsent: Vec::new(),
-            pending_count: 0,
-            acquisition: None,
-            rows: Vec::new(),
-        }))
-    }
-
     /// Continues the request with the response of a shard.
     pub fn on_response(mut self: Box<Self>, cx: &mut Cx<'_>, row: u32, response: ShareResponse) -> Outcome {
         match response {
@@ -192,7 +167,7 @@ impl ShareWait {
                 self.pending_count -= 1;
             }
             ShareResponse::Fetched(_) | ShareResponse::Ready | ShareResponse::WaitRejected => {
-                let group = &self.group;
+                let group = &self.request.group;
                 let rows = &mut self.rows;
                 self.acquisition.take_if(|it| it.on_response(cx, group, row, response, rows));
             }
@@ -200,9 +175,8 @@ impl ShareWait {
         if self.pending_count > 0 || self.acquisition.is_some() {
             return cx.wait(Wait::Share(self));
         }
-        if self.is_final {
-            let group = Arc::clone(&self.group);
-            let member = Arc::clone(&self.member);
+        if self.request.epoch == FINAL_EPOCH {
+            let ShareRequest { group, member, .. } = self.request;
             send(cx.node, SESSIONS_SHARD, ShareMessage::CloseSession { group, member });
         }
         response::respond(cx, self.rows, self.lock_duration_ms)
@@ -221,31 +195,21 @@ impl ShareWait {
         }
     }
 
-    fn add(&mut self, key: PartitionKey, acknowledgements: Result<Vec<Acknowledgement>, ErrorCode>) {
-        self.rows.push(Row::new(key));
-        self.unsent.push(acknowledgements);
-    }
-
-    fn request_session(
-        self: Box<Self>,
-        cx: &mut Cx<'_>,
-        epoch: i32,
-        update: Option<SessionUpdate>,
-    ) -> Outcome {
+    fn request_session(mut self: Box<Self>, cx: &mut Cx<'_>) -> Outcome {
         let requester = Requester::row_of(cx.node.core, cx.request, 0);
-        if let Some(session) = std::mem::take(&mut cx.client.share_session).0.upgrade()
-            && (&session.group, &session.member) == (&self.group, &self.member)
+        let update = self.request.update.take();
+        if let Some(session) = last_session(&std::mem::take(&mut cx.client.share_session), &self.request)
             && update.as_ref().is_none_or(|update| update.keeps(&session.partitions))
-            && session.advance(epoch)
+            && session.advance(self.request.epoch)
         {
             let message = ShareMessage::Continue { requester, session, is_fetch: update.is_some() };
             send(cx.node, requester.core, message);
             return cx.wait(Wait::Share(self));
         }
         let connection = *cx.client.share_tag.get_or_insert_with(|| ConnectionTag(cx.node.rng.next_u64()));
-        let group = Arc::clone(&self.group);
-        let member = Arc::clone(&self.member);
-        let request = SessionRequest { group, member, epoch, connection, update };
+        let group = Arc::clone(&self.request.group);
+        let member = Arc::clone(&self.request.member);
+        let request = SessionRequest { group, member, epoch: self.request.epoch, connection, update };
         send(cx.node, SESSIONS_SHARD, ShareMessage::Session(requester, request));
         cx.wait(Wait::Share(self))
     }
@@ -255,18 +219,23 @@ impl ShareWait {
         self.lock_duration_ms = lock_duration_ms;
         // A session that is closing is not cached on the connection: the next request must go to the
         // sessions' shard, where it arrives after `CloseSession`.
-        if !self.is_final {
+        if self.request.epoch != FINAL_EPOCH {
             cx.client.share_session = LastSession(Arc::downgrade(&session));
         }
         let mut topics = TopicCheck::default();
-        for (index, acknowledgements) in std::mem::take(&mut self.unsent).into_iter().enumerate() {
-            let row = &mut self.rows[index];
-            match topics.check(cx, row.key).and(acknowledgements) {
+        self.rows.reserve(self.request.acknowledgements.len());
+        for (index, (key, mut acknowledgements)) in
+            (0..).zip(std::mem::take(&mut self.request.acknowledgements))
+        {
+            if !self.request.are_acknowledgements_authorized {
+                acknowledgements = topics.check(cx, key).and(acknowledgements);
+            }
+            let row = self.rows.push_mut(Row::new(key));
+            match acknowledgements {
                 Ok(acknowledgements) if !acknowledgements.is_empty() => {
-                    let requester = Requester::row_of(cx.node.core, cx.request, index as u32);
-                    let group = Arc::clone(&self.group);
+                    let requester = Requester::row_of(cx.node.core, cx.request, index);
+                    let group = Arc::clone(&self.request.group);
                     let holder = session.holder;
-                    let key = row.key;
                     let message =
                         ShareMessage::Acknowledge { requester, group, holder, key, acknowledgements };
                     let owner = cx.node.identity.owner(key);
@@ -293,7 +262,7 @@ impl ShareWait {
         if self.rows.len() > WAITING_ROWS_COUNT_MAX {
             acquisition.expedite(cx.node, cx.request);
         }
-        if !acquisition.start(cx, &self.group, session, &readable) {
+        if !acquisition.start(cx, &self.request.group, session, &readable) {
             self.acquisition = None;
         }
     }
@@ -305,13 +274,23 @@ struct TopicCheck(Option<(Uuid, Result<i32, ErrorCode>)>);
 
 impl TopicCheck {
     fn check(&mut self, cx: &Cx<'_>, key: PartitionKey) -> Result<(), ErrorCode> {
+        let find = || cx.node.topic(key.topic).map(|topic| (&*topic.name, topic.partitions));
+        self.check_with(&*cx.node, cx.client, key, find)
+    }
+
+    /// `find` returns the topic's name and partition count.
+    fn check_with<'a>(
+        &mut self,
+        node: &impl Authority,
+        client: &Client,
+        key: PartitionKey,
+        find: impl FnOnce() -> Option<(&'a str, i32)>,
+    ) -> Result<(), ErrorCode> {
         self.0.take_if(|(id, _)| *id != key.topic);
         let (_, partitions_count) = *self.0.get_or_insert_with(|| {
-            let topic = cx.node.topic(key.topic).ok_or(ErrorCode::UnknownTopicId);
-            let count = topic.and_then(|topic| {
-                let is_allowed =
-                    cx.client.allows(cx.node, AclOperation::Read, ResourceType::Topic, &topic.name);
-                is_allowed.then_some(topic.partitions).ok_or(ErrorCode::TopicAuthorizationFailed)
+            let count = find().ok_or(ErrorCode::UnknownTopicId).and_then(|(name, count)| {
+                let is_allowed = client.allows(node, AclOperation::Read, ResourceType::Topic, name);
+                is_allowed.then_some(count).ok_or(ErrorCode::TopicAuthorizationFailed)
             });
             (key.topic, count)
         });
@@ -320,39 +299,20 @@ impl TopicCheck {
     }
 }
 
-/// Validates the acknowledgement batches of a partition (first offset, last offset, types) and merges
-/// adjacent ranges with the same acknowledge type.
-fn parse<'a>(
-    batches: impl Iterator<Item = (i64, i64, &'a [i8])>,
-    is_renewal: bool,
-) -> Result<Vec<Acknowledgement>, ErrorCode> {
-    use AcknowledgeType::{Accept, Gap, Reject, Release, Renew};
-    let mut parsed = Vec::<Acknowledgement>::new();
-    let mut previous_last = -1;
-    for (first, last, types) in batches {
-        if first > last || first < previous_last || last == i64::MAX {
-            return Err(ErrorCode::InvalidRequest);
-        }
-        if types.len() != 1 && types.len() as u64 != last.abs_diff(first) + 1 {
-            return Err(ErrorCode::InvalidRequest);
-        }
-        previous_last = last;
-        for (code, offset) in types.iter().zip(first..=last) {
-            let kind = [Gap, Accept, Release, Reject, Renew].into_iter().find(|kind| *kind as i8 == *code);
-            let kind = kind.filter(|kind| *kind != Renew || is_renewal).ok_or(ErrorCode::InvalidRequest)?;
-            let first = Offset(offset);
-            let end = Offset(if types.len() == 1 { last } else { offset } + 1);
-            match parsed.last_mut() {
-                Some(previous) if (previous.end, previous.kind) == (first, kind) => previous.end = end,
-                _ => parsed.push(Acknowledgement { first, end, kind }),
-            }
+fn authorize_acknowledgements(node: &Snapshot, client: &Client, request: &mut ShareRequest) {
+    let mut topics = TopicCheck::default();
+    for (key, acknowledgements) in &mut request.acknowledgements {
+        let find = || node.image.topic(key.topic).map(|topic| (&*topic.name, topic.partitions.len() as i32));
+        if let Err(error) = topics.check_with(node, client, *key, find) {
+            *acknowledgements = Err(error);
         }
     }
-    Ok(parsed)
+    request.are_acknowledgements_authorized = true;
 }
 
-fn key_of(topic: Uuid, partition: i32) -> PartitionKey {
-    PartitionKey { topic, partition: PartitionIndex(partition) }
+/// A connection's last session, if it is that of the request's member.
+fn last_session(last: &LastSession, request: &ShareRequest) -> Option<Arc<SharedSession>> {
+    last.0.upgrade().filter(|session| (&session.group, &session.member) == (&request.group, &request.member))
 }
 
 fn send(node: &mut Node, to: CoreId, message: ShareMessage) {

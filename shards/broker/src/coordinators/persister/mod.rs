@@ -6,6 +6,10 @@
 //! in flight. Errors that a new leader, a finished load or newer metadata can cure are retried with back-off
 //! until a deadline.
 //!
+//! The responses to reads, and all responses while many requests are pending, wait for a step
+//! (`node/paced.rs`). Otherwise the commit of each coordinator would let a step's worth of share-partitions
+//! continue outside the turn's budget.
+//!
 //! Invariants:
 //! - every request gets exactly one response;
 //! - a pending request is in one place: with a local coordinator, in a queue, in flight, or on a retry timer;
@@ -50,7 +54,7 @@ const WARNING_INTERVAL_MS: i64 = 10_000;
 /// Sends a request to the share coordinator of its key. One [`ShardResponse::ShareState`] comes for it. A
 /// write that ends with a retriable error may have been stored all the same.
 pub fn send(node: &mut Node, requester: Requester, request: Request) {
-    node.send_paced(node.core, Mesh::ShareStateRequest { requester, request: Box::new(request) });
+    node.send_in_order(node.core, Mesh::ShareStateRequest { requester, request: Box::new(request) });
 }
 
 /// How many partitions a wire request of this group may name: over 100,000 with a short id, and 127 with the
@@ -151,7 +155,14 @@ impl Persister {
                 .with("error", response.error.name());
             self.warning = Some(event);
         }
-        respond(node, pending.requester, response);
+        let requester = pending.requester;
+        let is_read = matches!(pending.request.operation, Operation::Read { .. });
+        if is_read || self.pending.len() > node.identity.slices.step_count {
+            let response = ShardResponse::ShareState(response);
+            node.send_later(requester.core, Mesh::Response { requester, response });
+        } else {
+            respond(node, requester, response);
+        }
         self.pending.remove(&number);
     }
 
