@@ -1,8 +1,8 @@
 //! A ShareFetch's visit to this shard's share-partitions: it acquires what they have, or else starts to wait
 //! (`fetches`).
 //!
-//! A visit to thousands of share-partitions takes a slice of them in each step (`budget.rs`), as does one that
-//! has to load many. So does any other event that concerns them all.
+//! A visit to thousands of share-partitions takes a slice of them in each step (`budget.rs`), as does one
+//! that has to load many. So does any other event that concerns them all.
 //!
 //! Invariants:
 //! - an unfinished visit has a step pending, and ends when its fetch is cancelled or its session closes;
