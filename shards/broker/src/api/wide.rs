@@ -275,6 +275,8 @@ fn send_abandoned(node: &mut Node, origin: &Origin, row: u32, item: PlanItem) {
             send_group_marker(node, requester, origin.head.version, key, marker)
         }
         PlanItem::PreferLogDirs(preferred) => prefer_log_dirs(node, &preferred),
+        // The broker that has sent it retries.
+        PlanItem::ShareState(..) => {}
         PlanItem::Topic(..) | PlanItem::Rejected(..) | PlanItem::LogSizes(..) | PlanItem::FromBroker => {}
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use coordinator::transactions;
-use protocol::{Mono, Now, Uuid};
+use protocol::Mono;
 use storage::store::StoreResult;
 use storage::work::SyncPlan;
 
@@ -285,12 +285,7 @@ impl Partitions {
     fn apply_verifications(&mut self, cx: &mut Cx<'_>, results: Vec<VerificationResult>) {
         let mut retry_at = None;
         for result in results {
-            if !cx.node.stale_topics.is_empty() {
-                self.refresh_config(cx, result.key.topic);
-            }
-            if !self.table.stale.is_empty() {
-                self.refresh(cx, result.key);
-            }
+            self.maybe_refresh(cx, result.key);
             retry_at =
                 retry_at.or(self.path.transactions.on_verification_result(cx, &mut self.table, result));
         }
