@@ -44,7 +44,7 @@ use simulation::Report;
 const COUNT: usize = 6;
 
 /// Coverage events, each with the number of seeds within which it must occur.
-const MARKS: [(usize, &str); 31] = [
+const MARKS: [(usize, &str); 32] = [
     (COUNT, "a connection moves"),
     (COUNT, "a fetch is served from the tail"),
     (COUNT, "a batch is acknowledged"),
