@@ -3,7 +3,7 @@
 //!
 //! Such work is a queue of short *steps*, which run after the requests of a pass. Once the budget is spent,
 //! the rest continues in the next turn, after that turn's requests. A turn with due work runs at least one
-//! step, unless a metadata update has spent its budget.
+//! step.
 
 use protocol::Mono;
 
@@ -25,6 +25,8 @@ pub struct Budget {
     began: Mono,
     allowance_ns: u64,
     spent_ns: u64,
+    /// The part of `spent_ns` that metadata updates have taken.
+    updates_ns: u64,
 }
 
 impl Budget {
@@ -32,7 +34,7 @@ impl Budget {
     #[inline]
     #[must_use]
     pub fn new(began: Mono) -> Self {
-        Self { began, allowance_ns: ALLOWANCE_NS, spent_ns: 0 }
+        Self { began, allowance_ns: ALLOWANCE_NS, spent_ns: 0, updates_ns: 0 }
     }
 
     /// Two steps, so that a simulation interrupts all deferred work.
@@ -46,6 +48,12 @@ impl Budget {
         self.spent_ns += step_ns.max(STEP_NS_MIN) + effects_count as u64 * EFFECT_NS;
     }
 
+    /// Charges a metadata update. One step still runs after it, or a series of updates would stop all timers.
+    pub fn spend_on_update(&mut self, update_ns: u64) {
+        self.spent_ns += update_ns;
+        self.updates_ns += update_ns;
+    }
+
     /// A turn that is long from its requests allows half of their time instead, up to `ALLOWANCE_NS_MAX`. So
     /// deferred work gets a third of a saturated shard whose requests take up to 2 ms a turn, and a sixth at
     /// 5 ms.
@@ -53,7 +61,8 @@ impl Budget {
     #[must_use]
     pub fn is_spent(&self, now: Mono) -> bool {
         let requests_ns = Span::new(self.began, now).ns().saturating_sub(self.spent_ns);
-        self.spent_ns >= (requests_ns / 2).clamp(self.allowance_ns, ALLOWANCE_NS_MAX)
+        self.spent_ns > self.updates_ns
+            && self.spent_ns >= (requests_ns / 2).clamp(self.allowance_ns, ALLOWANCE_NS_MAX)
     }
 }
 
@@ -97,6 +106,15 @@ mod tests {
         let mut budget = Budget::new(Mono(0));
         budget.spend(1_000, 50);
         assert!(budget.is_spent(Mono(1_000)));
+    }
+
+    #[test]
+    fn long_metadata_update_leaves_room_for_one_step() {
+        let mut budget = Budget::new(Mono(0));
+        budget.spend_on_update(5_000_000);
+        assert!(!budget.is_spent(Mono(5_000_000)));
+        budget.spend(1_000, 0);
+        assert!(budget.is_spent(Mono(5_001_000)));
     }
 
     #[test]

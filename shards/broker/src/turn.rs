@@ -69,8 +69,8 @@ pub fn run_pass<M: Machine>(
     debug_assert!(effects.list.is_empty() && effects.bytes.is_empty(), "the last pass has left effects");
     let mut laps = Laps::new(now.mono, clock);
     if let Some(event) = machine.first_event() {
-        // A metadata update is no request: after a long one, the steps wait for the next turn.
-        budget.spend(handle(machine, now, event, effects, &mut laps), 0);
+        // A metadata update is no request: after a long one, all steps but one wait for the next turn.
+        budget.spend_on_update(handle(machine, now, event, effects, &mut laps));
         // A shard's first image may be followed by the newest.
         events.splice(..0, machine.first_event());
     }
