@@ -236,7 +236,10 @@ impl Partitions {
             Notice::HolesChanged(key) => tasks.repairs.check_holes(cx, table, key),
             Notice::RepairWaits(key) => tasks.cleaner.abort_throttled(cx, table, Some(key)),
             Notice::RetentionReleased(key) => {
-                tasks.apply_retention(cx, table, key);
+                // A stale replica waits for the next round.
+                if !table.stale.contains(cx.node, key) {
+                    tasks.apply_retention(cx, table, key);
+                }
                 tasks.repairs.advance(cx, table, key);
             }
             Notice::TruncationRequested(key) => {

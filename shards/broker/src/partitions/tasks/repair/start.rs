@@ -52,14 +52,14 @@ impl Partition {
 }
 
 pub(super) fn check_start(cx: &mut Cx<'_>, table: &mut Table, key: PartitionKey) -> StartCheck {
-    debug_assert!(!table.stale.contains(cx.node, key), "a repair moves the start of a stale replica");
+    let is_stale = table.stale.contains(cx.node, key);
     let is_cleaning = table.compactions.contains(&key);
     let Some(partition) = table.get(key) else { return StartCheck::default() };
     let Some(end) = partition.log.removed_end() else { return StartCheck::default() };
     let from = partition.log.local_start();
     let is_tiered = partition.log.config().tiering.is_some();
     let undecided = StartCheck { has_moved: false, is_undecided: true, copied_end: is_tiered.then_some(end) };
-    if is_cleaning || partition.log.is_held() || partition.following.truncation.is_some() {
+    if is_stale || is_cleaning || partition.log.is_held() || partition.following.truncation.is_some() {
         return undecided;
     }
     let may_have_remote = is_tiered && cx.node.topic_named(METADATA_TOPIC).is_some();
