@@ -339,6 +339,19 @@ fn delete_groups_deletes_all_its_groups_although_its_connection_closes() {
 }
 
 #[test]
+fn delete_groups_without_its_connection_does_not_go_on_much_later() {
+    let mut rig = large_cluster(&[]);
+    let names = old_groups(&mut rig, 1, 1).groups_names;
+    rig.hold().jobs = true;
+    let sent = rig.send(2, &DeleteGroupsRequest { groups_names: vec![names[0].clone(); 300] });
+    rig.hang_up(sent);
+    rig.pass(5_000);
+    rig.run_jobs();
+    rig.pass(100);
+    assert_eq!(groups_count(&mut rig), 1);
+}
+
+#[test]
 fn only_16_delete_groups_continue_without_their_connections_at_a_time() {
     let mut rig = large_cluster(&[]);
     let mut names = old_groups(&mut rig, 20, 1).groups_names;

@@ -27,6 +27,8 @@ use crate::node::Node;
 const ENTRY_SIZE: usize = 8;
 /// How many requests of a shard may continue without their connections, whose limits no longer bound them.
 const DETACHED_COUNT_MAX: usize = 16;
+/// How long after its start such a request continues. Later, its groups may be in use again.
+const DETACHED_MS_MAX: i64 = 5_000;
 
 /// Decodes a request of that version. None closes the connection.
 pub type Decode = fn(&[u8], i16) -> Option<DecodedGroups>;
@@ -131,6 +133,10 @@ pub fn on_decoded(cx: &mut Cx<'_>, mut sliced: Box<Sliced>, decoded: Option<Deco
 
 /// Sends the next groups to their coordinators.
 pub fn send_slice(cx: &mut Cx<'_>, mut sliced: Box<Sliced>) -> Outcome {
+    let is_overdue = cx.trace.started.after_ms(DETACHED_MS_MAX) <= cx.now.mono;
+    if is_overdue && cx.waiting.detached.contains(&cx.request) {
+        return Outcome::Nothing;
+    }
     sliced.is_deferred = false;
     for request in sliced.remaining.by_ref().take(sliced.next_slice_count) {
         let Some(part) = sliced.collector.check(cx, request) else { continue };
