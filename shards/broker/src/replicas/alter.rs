@@ -23,8 +23,8 @@ use crate::partitions::partition::isr::Proposal;
 use crate::peers;
 use crate::turn::Turn;
 
-/// Partitions in one request: the controller writes their records at once.
-const PARTITIONS_MAX: usize = 2_000;
+/// Partitions in one request: the shard builds it in one turn, and the controller writes its records at once.
+const PARTITIONS_MAX: usize = 1_000;
 
 #[derive(Default)]
 pub(super) struct AlterPartitionSender {

@@ -317,7 +317,10 @@ impl Fetcher {
             self.update_positions_in_steps(turn, sibling);
             return None;
         }
-        while self.backing_off.first().is_some_and(|(until, _)| *until <= now) {
+        self.has_step = false;
+        while self.dirty.len() <= turn.node.identity.slices.inline_entries_count
+            && self.backing_off.first().is_some_and(|(until, _)| *until <= now)
+        {
             self.dirty.extend(self.backing_off.pop_first().map(|(_, key)| key));
         }
         if sibling != Sibling::Waiting {
@@ -348,7 +351,7 @@ impl Fetcher {
         }
         // Partitions cannot be added to a fetch that waits on the leader, so its wait is shortened while any
         // are omitted.
-        let backoff_end = self.backing_off.first().map(|(until, _)| *until);
+        let backoff_end = self.backing_off.first().map(|(until, _)| now.max(*until));
         let mut wait_ms =
             i64::from(turn.node.identity.config.fixed.replica_fetch_wait_max_ms).min(wait_ms_max);
         if let Some(until) = backoff_end {
@@ -528,7 +531,8 @@ impl Fetcher {
         self.in_flight = Some((send(turn, self.peer(), request), sent));
     }
 
-    /// The fetch is in flight from now on. Its job has the core's priority, since `acks=all` waits for it.
+    /// The fetch is in flight from now on.  `acks=all` waits for it, so its job avoids the one thread of
+    /// `Compute`, where an assignment may take long.
     #[cold]
     fn send_from_job(
         &mut self,
@@ -539,7 +543,7 @@ impl Fetcher {
         assert!(self.pipeline.is_none(), "an ordinary request waits for the end of the pipeline");
         let token = turn.node.token(Issuer::Replicas);
         let peer = self.peer();
-        turn.effects.job(JobQueue::Compute, move |_| {
+        turn.effects.job(JobQueue::Large, move |_| {
             let request = peers::encode(&build(), None).expect("numbers can always be written");
             JobResult::PeerRequest(token, Box::new((peer, request)))
         });
@@ -567,7 +571,7 @@ impl Fetcher {
             None => peers::read::<FetchRequest<'_>>(body),
         };
         let response = response.map_err(|_| ErrorCode::CorruptMessage)?;
-        let is_last = unapplied.is_none_or(|it| it.is_empty());
+        let is_last = unapplied.as_ref().is_none_or(|it| it.is_empty());
         if response.error_code != 0 {
             return Err(error_of(response.error_code));
         }
@@ -644,6 +648,10 @@ impl Fetcher {
                     }
                 }
             }
+        }
+        if let Some(unapplied) = unapplied {
+            allowed_at = allowed_at.max(unapplied.allowed_at);
+            unapplied.allowed_at = allowed_at;
         }
         if let (Purpose::CatchUp(pace), true) = (&mut self.purpose, is_last) {
             pace.on_response(now, allowed_at);

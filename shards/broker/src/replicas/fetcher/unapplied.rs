@@ -7,7 +7,7 @@
 use bytes::Bytes;
 use protocol::client::fetch::{FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData};
 use protocol::wire::{DecodeError, Reader};
-use protocol::{Message, Uuid};
+use protocol::{Message, Mono, Uuid};
 
 /// The version whose fields around the partitions this file reads.
 const VERSION: i16 = 18;
@@ -15,6 +15,8 @@ const _: () = assert!(VERSION == FetchRequest::MAX_VERSION);
 
 pub(super) struct Unapplied {
     pub body: Bytes,
+    /// When the parts so far allow the next fetch.
+    pub allowed_at: Mono,
     session_id: i32,
     throttle_time_ms: i32,
     /// The bytes at the end of `body` that are not decoded yet.
@@ -35,6 +37,7 @@ impl Unapplied {
         let topics_count = reader.count_opt(true).ok()??;
         Some(Box::new(Self {
             body: body.clone(),
+            allowed_at: Mono(0),
             session_id,
             throttle_time_ms,
             remaining_size: reader.remaining(),
