@@ -327,6 +327,7 @@ impl Requests {
         } else if let Some(request) = self.connections.on_closed(conn) {
             match waiting.remove(request) {
                 Some(Wait::Fetch(fetch)) => fetch::abandon(turn, fetch_sessions, waiting, request, fetch),
+                Some(Wait::Listed(listed)) => listed.abandon(fetch_sessions),
                 Some(Wait::Stream(stream)) => waiting.cold.release(stream.reader.held()),
                 Some(Wait::Share(mut share)) => share.expedite(turn.node, request),
                 Some(Wait::Groups(sliced)) => sliced.abandon(turn.node, request),

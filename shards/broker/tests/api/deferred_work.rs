@@ -219,6 +219,20 @@ fn wide_incremental_fetch_advances_adds_and_forgets_partitions() {
 }
 
 #[test]
+fn session_is_removed_if_its_connection_closes_while_steps_update_it() {
+    let (mut rig, request) = wide_fetch(1);
+    let (conn, next) = open_session(&mut rig, FetchRequest { max_wait_ms: 0, ..request });
+    // The request and the close arrive in one pass.
+    rig.freeze(0, 1);
+    rig.send_over(conn, 12, &next);
+    rig.deliver(0, broker::Event::Closed { conn: rig.id_of(conn) });
+    rig.pass(10);
+    let other = rig.send(12, &FetchRequest { topics: Vec::new(), ..next });
+    rig.pass(10);
+    assert_eq!(rig.take_response(other).unwrap().error_code, ErrorCode::FetchSessionIdNotFound.code());
+}
+
+#[test]
 fn session_that_steps_update_rejects_another_fetch_and_may_be_closed() {
     let cases = [
         (2, [ErrorCode::None, ErrorCode::InvalidFetchSessionEpoch]),

@@ -3,8 +3,8 @@
 //! Without a session, the steps build its entries. With one, they update the session and authorize its
 //! topics, and the last step takes the entries from there. `new_session` has the fetch that opens a session.
 //!
-//! Invariant: no other fetch uses a session while it is updated, since its epoch matches no request. It stays
-//! so if the connection closes meanwhile, and the client then opens a new session.
+//! Invariant: no other fetch uses a session while it is updated, since its epoch matches no request. If the
+//! connection closes meanwhile, the session is removed.
 
 use std::collections::VecDeque;
 use std::vec::IntoIter;
@@ -17,7 +17,7 @@ use protocol::wire::{Reader, Str};
 use protocol::{ErrorCode, Map, Mono, Set};
 
 use super::entries::{self, Topics, position};
-use super::session::Opening;
+use super::session::{Opening, SessionCache};
 use super::wait::FetchWait;
 use super::{followers, new_session};
 use crate::api::waiting::Wait;
@@ -127,6 +127,15 @@ impl Listed {
     pub fn expedite(&mut self, now: Mono) {
         self.limits.max_wait_ms = 0;
         self.fetch.deadline = now;
+    }
+
+    /// Removes a session that is half updated, since its limits have not been checked.
+    pub fn abandon(&self, sessions: &mut SessionCache) {
+        if let Target::Session(update) = &self.target
+            && sessions.get(update.id).is_some_and(|it| it.epoch == UPDATING_EPOCH)
+        {
+            sessions.remove(update.id);
+        }
     }
 
     pub fn step(mut self: Box<Self>, cx: &mut Cx<'_>) -> Outcome {

@@ -163,9 +163,10 @@ impl SessionCache {
         self.sessions.contains_key(&id)
     }
 
-    /// Removes a session that is sent to another shard, unless another connection has a fetch pending in it.
+    /// Removes a session that is sent to another shard, unless another connection has a fetch pending in it,
+    /// or is updating it.
     pub fn take(&mut self, id: i32) -> Option<FetchSession> {
-        self.sessions.get(&id).filter(|session| session.pending.is_none())?;
+        self.sessions.get(&id).filter(|session| session.pending.is_none() && session.epoch >= 0)?;
         self.detach(id)
     }
 
