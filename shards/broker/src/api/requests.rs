@@ -301,6 +301,13 @@ impl Requests {
     pub fn on_closed(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
         let Shared { waiting, fetch_sessions, telemetry, .. } = &mut self.shared;
         telemetry.leave(conn);
+        if let Some(request) = self.connections.current(conn)
+            && let Some(client) = self.connections.client(conn)
+            && let Some(mut wait) = waiting.entry(request)
+            && let Wait::Share(share) = wait.get_mut()
+        {
+            share.send_held_acknowledgements(turn.node, client, request);
+        }
         if let Some(tag) = self.connections.client_mut(conn).and_then(|client| client.share_tag.take())
             && !self
                 .connections

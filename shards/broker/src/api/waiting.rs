@@ -258,7 +258,7 @@ impl Wait {
                 share.expedite(cx.node, cx.request);
                 cx.wait(Self::Share(share))
             }
-            (Self::Body(_), Wake::ShareDecoded(decoded)) => share::on_decoded(cx, decoded.result),
+            (Self::Body(_), Wake::ShareDecoded(decoded)) => share::on_job(cx, *decoded),
             (Self::Stream(stream), Wake::Complete) => stream::resume(cx, stream),
             (Self::Stream(stream), Wake::Drained) => stream::on_drained(cx, stream),
             (Self::Session(_, body), Wake::Session(id, session)) => {

@@ -10,7 +10,7 @@ use storage::{FileRef, ReadRange};
 use super::audit::Decisions;
 use super::ids::{CoreId, PartitionKey, RequestRef, Requester};
 use super::io::IoResult;
-use super::share_session::{Holder, LastSession, SharedSession};
+use super::share_session::{Holder, SharedSession};
 
 /// The shard that opens, changes and closes all share sessions of the broker.
 pub const SESSIONS_SHARD: CoreId = CoreId(0);
@@ -46,16 +46,17 @@ pub struct DecodedShareRequest {
     /// `None` if the request is malformed.
     pub result: Option<Result<ShareRequest, ErrorCode>>,
     pub decisions: Decisions,
-    /// The connection's last session and its tag, in case it has closed meanwhile.
-    pub session: LastSession,
+    /// The session that the request continued when it arrived. It may have been retired since.
+    pub session: Option<Arc<SharedSession>>,
+    /// In case the connection has closed meanwhile.
     pub connection: Option<ConnectionTag>,
 }
 
 /// A variant with a requester gets exactly one [`ShareResponse`].
 pub enum ShareMessage {
     Session(Requester, SessionRequest),
-    /// To the connection's own shard: the request has already advanced the session epoch, and does not change
-    /// the session's partitions.
+    /// To the connection's own shard: the request has the final epoch, or it has already advanced the session
+    /// epoch and does not change the session's partitions.
     Continue {
         requester: Requester,
         session: Arc<SharedSession>,
@@ -66,8 +67,15 @@ pub enum ShareMessage {
         group: Arc<str>,
         member: Arc<str>,
     },
-    /// To the sessions' shard.
-    Disconnected(ConnectionTag),
+    /// To the sessions' shard, from the shard on which the connection has closed.
+    Disconnected(ConnectionTag, CoreId),
+    /// Back to that shard for each closed session. It sends the `Release`s, which so stay behind the
+    /// connection's acknowledgements. If it is stuck, the locks expire by themselves.
+    Announce {
+        group: Arc<str>,
+        holder: Holder,
+        is_last: bool,
+    },
     /// To every shard: a session has closed. `is_last` if the group has no other on this broker.
     Release {
         group: Arc<str>,

@@ -86,6 +86,11 @@ impl SharedSession {
         self.epoch.store(RETIRED, SeqCst);
     }
 
+    /// The epoch that the next request must have. `None` if the session is retired.
+    pub fn expected_epoch(&self) -> Option<i32> {
+        Some(self.epoch.load(SeqCst)).filter(|epoch| *epoch != RETIRED)
+    }
+
     pub fn is_retired(&self) -> bool {
         self.epoch.load(SeqCst) == RETIRED
     }

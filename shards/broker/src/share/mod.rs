@@ -130,11 +130,15 @@ impl Shares {
                     .into_iter()
                     .for_each(|closed| announce(turn.node, &closed));
             }
-            ShareMessage::Disconnected(connection) => {
-                for closed in self.sessions.disconnect(connection) {
+            ShareMessage::Disconnected(connection, shard) => {
+                for Closed { group, holder, is_last } in self.sessions.disconnect(connection) {
                     turn.node.metrics.share.sessions_evicted += 1;
-                    announce(turn.node, &closed);
+                    let message = ShareMessage::Announce { group, holder, is_last };
+                    turn.node.send(shard, Mesh::Share(Box::new(message)));
                 }
+            }
+            ShareMessage::Announce { group, holder, is_last } => {
+                announce(turn.node, &Closed { group, holder, is_last });
             }
             ShareMessage::Release { group, holder, is_last } => self.release(turn, &group, holder, is_last),
             ShareMessage::Acknowledge { requester, group, holder, key, acknowledgements } => {

@@ -364,6 +364,12 @@ impl RunningNode {
         self.cores[usize::from(core) % count].frozen_until = until;
     }
 
+    /// No further message from one core reaches the other before this time.
+    pub fn delay_messages(&mut self, from: u16, to: u16, until: u64) {
+        let last = self.lanes.entry((from, to)).or_default();
+        *last = (*last).max(until);
+    }
+
     /// Publishes when a shard's turn began. A turn takes no time here unless the shard is frozen.
     fn show_turn(&self, core: u16, began: Mono) {
         if core < self.shards {

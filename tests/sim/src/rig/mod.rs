@@ -381,6 +381,12 @@ impl Rig {
         node.as_mut().expect("it runs").freeze(core, queue.now() + ms * MS);
     }
 
+    /// Holds the messages from one core to another for this long.
+    pub fn delay_messages(&mut self, from: u16, to: u16, ms: u64) {
+        let until = self.stage.queue.now() + ms * MS;
+        self.running_mut().delay_messages(from, to, until);
+    }
+
     /// Delivers an event to a core.
     pub fn deliver(&mut self, core: u16, event: Event) {
         let Stage { node, queue, .. } = &mut self.stage;

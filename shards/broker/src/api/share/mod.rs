@@ -1,13 +1,13 @@
 //! ShareFetch and ShareAcknowledge, versions 1 and 2 (KIP-932).
 //!
-//! A request that opens, changes or closes its session first goes to the shard of the share sessions. Then
-//! its acknowledgements go to the owners of their partitions, and a ShareFetch acquires records (`acquire`).
-//! The response waits for both. Records leave by `sendfile`, as for a Fetch.
+//! A request that opens or changes its session first goes to the shard of the share sessions. Then its
+//! acknowledgements go to the owners of their partitions, and a ShareFetch acquires records (`acquire`). The
+//! response waits for both. Records leave by `sendfile`, as for a Fetch.
 //!
 //! A large request is decoded in a job, which also authorizes its acknowledgements.
 //!
-//! Invariant: the acknowledgements of a request that continues its connection's last session are sent before
-//! the end of that connection closes the session.
+//! Invariant: the acknowledgements of a request that continues its connection's last session reach their
+//! shards before the end of that connection releases the session's records.
 //!
 //! Versions: 2 acquire modes (KIP-1206), renewal of locks (KIP-1222).
 
@@ -54,6 +54,8 @@ pub struct ShareWait {
     /// Its acknowledgements are held until the share session is validated. They then become the leading
     /// entries of `rows`.
     request: ShareRequest,
+    /// The session that the request continues, while the sessions' shard changes its partitions.
+    changing: Option<Arc<SharedSession>>,
     lock_duration_ms: i32,
     /// Acknowledgements in flight.
     pending_count: usize,
@@ -86,16 +88,19 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let request = cx.request;
     let node = cx.node.snapshot();
     let client = cx.client.detached();
+    let arrival = Arrival::new(&cx.client.share_session);
     cx.node.metrics.deferred.share_requests += 1;
     cx.effects.job(JobQueue::Large, move |_| {
         let mut result = Decoder { node: &node, client: &client, has_share_groups }.decode(head, &body);
+        let mut session = None;
         if let Some(Ok(decoded)) = &mut result {
             authorize_acknowledgements(&node, &client, decoded);
+            session = arrival.and_then(|it| it.continued_by(decoded));
         }
         let decoded = DecodedShareRequest {
             result,
             decisions: node.audit.take(),
-            session: client.share_session,
+            session,
             connection: client.share_tag,
         };
         JobResult::ShareDecoded(request, Box::new(decoded))
@@ -103,8 +108,20 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     cx.wait(Wait::Body(head))
 }
 
+/// Continues a request after its job.
+pub fn on_job(cx: &mut Cx<'_>, decoded: DecodedShareRequest) -> Outcome {
+    match (decoded.result, decoded.session) {
+        // The member has opened another session, whose epoch this request must not take.
+        (Some(Ok(mut request)), Some(session)) if session.is_retired() => {
+            send_unawaited(cx.node, cx.request, &session, &mut request);
+            response::reject(cx, ErrorCode::InvalidShareSessionEpoch)
+        }
+        (result, _) => on_decoded(cx, result),
+    }
+}
+
 /// `None` stands for a malformed request.
-pub fn on_decoded(cx: &mut Cx<'_>, result: Option<Result<ShareRequest, ErrorCode>>) -> Outcome {
+fn on_decoded(cx: &mut Cx<'_>, result: Option<Result<ShareRequest, ErrorCode>>) -> Outcome {
     let request = match result {
         None => return Outcome::MALFORMED,
         Some(Err(error)) => return response::reject(cx, error),
@@ -119,8 +136,15 @@ pub fn on_decoded(cx: &mut Cx<'_>, result: Option<Result<ShareRequest, ErrorCode
         Acquisition::new(demand, cx.now.mono.after_ms(request.wait_ms_max.into()))
     });
     let head = cx.head;
-    let wait =
-        ShareWait { head, request, lock_duration_ms: 0, pending_count: 0, acquisition, rows: Vec::new() };
+    let wait = ShareWait {
+        head,
+        request,
+        changing: None,
+        lock_duration_ms: 0,
+        pending_count: 0,
+        acquisition,
+        rows: Vec::new(),
+    };
     Box::new(wait).request_session(cx)
 }
 
@@ -133,27 +157,34 @@ pub fn is_decoding(wait: &Wait) -> bool {
 /// Sends the acknowledgements of a request whose connection has closed during its job. The results are
 /// dropped.
 pub fn on_abandoned(node: &mut Node, request: RequestRef, decoded: DecodedShareRequest) {
-    if let Some(Ok(abandoned)) = decoded.result
-        && let Some(session) = last_session(&decoded.session, &abandoned)
-        && (abandoned.epoch == FINAL_EPOCH || session.advance(abandoned.epoch))
+    if let Some(Ok(mut abandoned)) = decoded.result
+        && let Some(session) = decoded.session
+        && (abandoned.epoch == FINAL_EPOCH || session.advance(abandoned.epoch) || session.is_retired())
     {
-        let requester = Requester::row_of(node.core, request, 0);
-        for (key, acknowledgements) in abandoned.acknowledgements {
-            let Some(acknowledgements) = acknowledgements.ok().filter(|it| !it.is_empty()) else { continue };
-            let group = Arc::clone(&session.group);
-            let holder = session.holder;
-            let message = ShareMessage::Acknowledge { requester, group, holder, key, acknowledgements };
-            node.send_paced(node.identity.owner(key), Mesh::Share(Box::new(message)));
-        }
+        send_unawaited(node, request, &session, &mut abandoned);
     }
     if let Some(connection) = decoded.connection {
         on_disconnected(node, connection);
     }
 }
 
+/// Sends a request's authorized acknowledgements, whose results nothing waits for.
+fn send_unawaited(node: &mut Node, request: RequestRef, session: &SharedSession, decoded: &mut ShareRequest) {
+    // Row 0 may be in flight to the sessions' shard.
+    for (row, (key, acknowledgements)) in (1..).zip(std::mem::take(&mut decoded.acknowledgements)) {
+        let Some(acknowledgements) = acknowledgements.ok().filter(|it| !it.is_empty()) else { continue };
+        let requester = Requester::row_of(node.core, request, row);
+        let group = Arc::clone(&session.group);
+        let holder = session.holder;
+        let message = ShareMessage::Acknowledge { requester, group, holder, key, acknowledgements };
+        node.send_paced(node.identity.owner(key), Mesh::Share(Box::new(message)));
+    }
+}
+
 /// A connection that has opened share sessions has closed.
 pub fn on_disconnected(node: &mut Node, connection: ConnectionTag) {
-    node.send_in_order(SESSIONS_SHARD, Mesh::Share(Box::new(ShareMessage::Disconnected(connection))));
+    let message = ShareMessage::Disconnected(connection, node.core);
+    node.send_in_order(SESSIONS_SHARD, Mesh::Share(Box::new(message)));
 }
 
 impl ShareWait {
@@ -195,27 +226,46 @@ impl ShareWait {
         }
     }
 
+    /// The connection has closed. Sends the acknowledgements that wait for a change of the session.
+    pub fn send_held_acknowledgements(&mut self, node: &mut Node, client: &Client, request: RequestRef) {
+        let Some(session) = self.changing.take() else { return };
+        if !self.request.are_acknowledgements_authorized {
+            let mut topics = TopicCheck::default();
+            self.request.acknowledgements.retain(|(key, _)| {
+                let find = || node.topic(key.topic).map(|topic| (&*topic.name, topic.partitions));
+                topics.check_with(&*node, client, *key, find).is_ok()
+            });
+        }
+        send_unawaited(node, request, &session, &mut self.request);
+    }
+
     fn request_session(mut self: Box<Self>, cx: &mut Cx<'_>) -> Outcome {
         let requester = Requester::row_of(cx.node.core, cx.request, 0);
         let update = self.request.update.take();
-        if let Some(session) = last_session(&std::mem::take(&mut cx.client.share_session), &self.request)
-            && update.as_ref().is_none_or(|update| update.keeps(&session.partitions))
-            && session.advance(self.request.epoch)
+        let arrival = Arrival::new(&std::mem::take(&mut cx.client.share_session));
+        let continued = arrival.and_then(|it| it.continued_by(&self.request));
+        let epoch = self.request.epoch;
+        let keeps = |session: &SharedSession| update.as_ref().is_none_or(|it| it.keeps(&session.partitions));
+        if let Some(session) = &continued
+            && (epoch == FINAL_EPOCH || (keeps(session) && session.advance(epoch)))
         {
+            let session = Arc::clone(session);
             let message = ShareMessage::Continue { requester, session, is_fetch: update.is_some() };
             send(cx.node, requester.core, message);
             return cx.wait(Wait::Share(self));
         }
+        self.changing = continued.filter(|session| !keeps(session));
         let connection = *cx.client.share_tag.get_or_insert_with(|| ConnectionTag(cx.node.rng.next_u64()));
         let group = Arc::clone(&self.request.group);
         let member = Arc::clone(&self.request.member);
-        let request = SessionRequest { group, member, epoch: self.request.epoch, connection, update };
+        let request = SessionRequest { group, member, epoch, connection, update };
         send(cx.node, SESSIONS_SHARD, ShareMessage::Session(requester, request));
         cx.wait(Wait::Share(self))
     }
 
     fn on_session(&mut self, cx: &mut Cx<'_>, state: SessionState) {
         let SessionState { shared: session, added, fetch_count, lock_duration_ms } = state;
+        self.changing = None;
         self.lock_duration_ms = lock_duration_ms;
         // A session that is closing is not cached on the connection: the next request must go to the
         // sessions' shard, where it arrives after `CloseSession`.
@@ -310,9 +360,26 @@ fn authorize_acknowledgements(node: &Snapshot, client: &Client, request: &mut Sh
     request.are_acknowledgements_authorized = true;
 }
 
-/// A connection's last session, if it is that of the request's member.
-fn last_session(last: &LastSession, request: &ShareRequest) -> Option<Arc<SharedSession>> {
-    last.0.upgrade().filter(|session| (&session.group, &session.member) == (&request.group, &request.member))
+/// A connection's last session, and the epoch that it expected when a request arrived.
+struct Arrival {
+    session: Arc<SharedSession>,
+    epoch: i32,
+}
+
+impl Arrival {
+    /// `None` if the session is retired.
+    fn new(last: &LastSession) -> Option<Self> {
+        let session = last.0.upgrade()?;
+        let epoch = session.expected_epoch()?;
+        Some(Self { session, epoch })
+    }
+
+    /// The session, if the request is its next or its final one.
+    fn continued_by(self, request: &ShareRequest) -> Option<Arc<SharedSession>> {
+        let Self { session, epoch } = self;
+        let is_own = (&session.group, &session.member) == (&request.group, &request.member);
+        (is_own && [epoch, FINAL_EPOCH].contains(&request.epoch)).then_some(session)
+    }
 }
 
 fn send(node: &mut Node, to: CoreId, message: ShareMessage) {

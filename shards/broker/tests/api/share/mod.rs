@@ -6,6 +6,7 @@
 mod corruption;
 mod dead_letters;
 mod delivery;
+mod disconnects;
 mod idle;
 mod remote;
 mod sessions;

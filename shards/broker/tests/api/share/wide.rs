@@ -7,10 +7,10 @@ use sim::assemble::Shape;
 
 use super::*;
 
-const WIDE_COUNT: i32 = 12;
+pub(super) const WIDE_COUNT: i32 = 12;
 
 /// Shards on which a fetch of three partitions is wide.
-fn wide(shards: u16) -> Rig {
+pub(super) fn wide(shards: u16) -> Rig {
     let mut rig = Rig::shards_of(Shape { shards, has_small_slices: true, ..Shape::default() });
     rig.apply(&[feature("share.version", 2)]);
     rig.topic("t", TOPIC, WIDE_COUNT);
@@ -19,7 +19,7 @@ fn wide(shards: u16) -> Rig {
     rig
 }
 
-fn member(rig: &mut Rig, id: &str) -> Member {
+pub(super) fn member(rig: &mut Rig, id: &str) -> Member {
     Member::new(rig, id).of(&Vec::from_iter(0..WIDE_COUNT)).with(|request| request.max_wait_ms = 10_000)
 }
 
@@ -36,7 +36,7 @@ fn counts(rig: &Rig) -> DeferredCounts {
 }
 
 /// Lets a member acquire one record of each of the first `count` partitions.
-fn acquire_all(rig: &mut Rig, member: &mut Member, count: i32) {
+pub(super) fn acquire_all(rig: &mut Rig, member: &mut Member, count: i32) {
     (0..count).for_each(|partition| produce(rig, partition, 1));
     let mut missing_count = count as usize;
     while missing_count > 0 {
@@ -47,7 +47,11 @@ fn acquire_all(rig: &mut Rig, member: &mut Member, count: i32) {
 }
 
 /// Accepts offset 0 of the first `count` partitions.
-fn accept_all(rig: &mut Rig, member: &mut Member, count: i32) -> Sent<ShareAcknowledgeResponse<'static>> {
+pub(super) fn accept_all(
+    rig: &mut Rig,
+    member: &mut Member,
+    count: i32,
+) -> Sent<ShareAcknowledgeResponse<'static>> {
     let batch = share_acknowledge::AcknowledgementBatch {
         first_offset: 0,
         last_offset: 0,
