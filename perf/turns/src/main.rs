@@ -1,13 +1,13 @@
 //! Holds the longest turn of a shard to a limit of instructions, in a large cluster and in a tenth of it.
 //!
-//! It runs itself under callgrind once for each size. `scenarios/` has the work, `coverage.rs` demands a
-//! scenario for every API, timer and kind of metadata change, and `limit.rs` judges the figures.
+//! It runs itself under callgrind once for each size. `scenarios/` has the work, and `coverage.rs` demands a
+//! scenario for every API, timer and kind of metadata change.
 
 mod cluster;
 mod coverage;
 mod disk;
 mod host;
-mod limit;
+
 mod meter;
 mod scenarios;
 
@@ -27,6 +27,8 @@ Usage: turns [WORD,...]            print and check the longest turn of each scen
        turns --profile [WORD,...]  print the functions of those turns in the large cluster
        turns --dry-run             run the scenarios without callgrind";
 
+/// About a millisecond.
+const INSTRUCTIONS_MAX: u64 = 3_000_000;
 /// The files in a run's directory.
 const PROFILE: &str = "profile";
 const FIGURES: &str = "figures";
@@ -79,20 +81,18 @@ fn check(filter: &str) -> bool {
     let mut failures = Vec::new();
     println!("{:<64} {:>12} {:>12}", "the longest turn, in instructions", "large", "a tenth");
     for ((name, large), (_, tenth)) in large.iter().zip(&tenth) {
-        let mark = if *large.max(tenth) > limit::INSTRUCTIONS_MAX { "  over the limit" } else { "" };
-        println!("{name:<64} {large:>12} {tenth:>12}{mark}");
-        failures.extend(limit::judge(name, *large, *tenth));
+        println!("{name:<64} {large:>12} {tenth:>12}");
+        if *large.min(tenth) == 0 {
+            failures.push(format!("{name} has no counted turn."));
+        } else if *large.max(tenth) > INSTRUCTIONS_MAX {
+            failures.push(format!("{name} has a turn of more than {INSTRUCTIONS_MAX} instructions."));
+        }
     }
     if filter.is_empty() {
         coverage::exemptions().iter().for_each(|line| println!("{line}"));
     }
     for word in filter.split(',').filter(|word| large.iter().all(|(name, _)| !name.contains(word))) {
         failures.push(format!("No scenario has `{word}` in its name."));
-    }
-    for (name, _) in limit::OVER_THE_LIMIT.iter().filter(|(name, _)| meter::matches(filter, name)) {
-        if large.iter().all(|(other, _)| other != name) {
-            failures.push(format!("OVER_THE_LIMIT lists {name}, which is no scenario."));
-        }
     }
     failures.iter().for_each(|failure| eprintln!("{failure}"));
     failures.is_empty()
