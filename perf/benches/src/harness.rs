@@ -130,10 +130,14 @@ impl Harness {
         self.apply(&records);
     }
 
-    /// Publishes these metadata records to the shard.
+    /// Publishes these metadata records to the shard, and runs the steps that apply them.
     pub fn apply(&mut self, records: &[Record]) {
         self.push_metadata(records);
         self.run();
+        while self.shard.deadline() <= self.now.mono {
+            self.run_pass(&mut Budget::new(self.now.mono));
+            self.run();
+        }
     }
 
     /// Does the quorum's part of a metadata change, and queues the result for the next turn.
@@ -186,24 +190,29 @@ impl Harness {
         let began = self.now.mono;
         let mut budget = Budget::new(began);
         while !self.events.is_empty() {
-            let now = self.now;
-            let clock = || {
-                self.now.mono.0 += 1;
-                self.now.mono
-            };
-            turn::run_pass(&mut self.shard, now, &mut self.events, &mut self.effects, &mut budget, clock);
-            self.counts.turns += 1;
-            std::mem::swap(&mut self.list, &mut self.effects.list);
-            let mut list = std::mem::take(&mut self.list);
-            for effect in list.drain(..) {
-                self.perform(effect);
-            }
-            self.list = list;
-            self.effects.clear();
+            self.run_pass(&mut budget);
         }
         let sending = self.now.mono;
         self.now.mono.0 += 1;
         self.shard.on_turn_end(&TurnEnd { began, sending, now: self.now, backlogs: &[] }, &mut self.effects);
+    }
+
+    #[inline(always)]
+    fn run_pass(&mut self, budget: &mut Budget) {
+        let now = self.now;
+        let clock = || {
+            self.now.mono.0 += 1;
+            self.now.mono
+        };
+        turn::run_pass(&mut self.shard, now, &mut self.events, &mut self.effects, budget, clock);
+        self.counts.turns += 1;
+        std::mem::swap(&mut self.list, &mut self.effects.list);
+        let mut list = std::mem::take(&mut self.list);
+        for effect in list.drain(..) {
+            self.perform(effect);
+        }
+        self.list = list;
+        self.effects.clear();
     }
 
     fn perform(&mut self, effect: Effect) {
