@@ -135,8 +135,7 @@ impl Harness {
         self.push_metadata(records);
         self.run();
         while self.shard.deadline() <= self.now.mono {
-            self.run_pass(&mut Budget::new(self.now.mono));
-            self.run();
+            self.run_turn(true);
         }
     }
 
@@ -187,32 +186,32 @@ impl Harness {
     /// Runs passes until no event is pending, and ends the turn. Each clock read takes a nanosecond, so that
     /// the stages of a request are counted as in a node.
     pub fn run(&mut self) {
+        self.run_turn(false);
+    }
+
+    #[inline(never)]
+    fn run_turn(&mut self, mut has_steps: bool) {
         let began = self.now.mono;
         let mut budget = Budget::new(began);
-        while !self.events.is_empty() {
-            self.run_pass(&mut budget);
+        while std::mem::take(&mut has_steps) || !self.events.is_empty() {
+            let now = self.now;
+            let clock = || {
+                self.now.mono.0 += 1;
+                self.now.mono
+            };
+            turn::run_pass(&mut self.shard, now, &mut self.events, &mut self.effects, &mut budget, clock);
+            self.counts.turns += 1;
+            std::mem::swap(&mut self.list, &mut self.effects.list);
+            let mut list = std::mem::take(&mut self.list);
+            for effect in list.drain(..) {
+                self.perform(effect);
+            }
+            self.list = list;
+            self.effects.clear();
         }
         let sending = self.now.mono;
         self.now.mono.0 += 1;
         self.shard.on_turn_end(&TurnEnd { began, sending, now: self.now, backlogs: &[] }, &mut self.effects);
-    }
-
-    #[inline(always)]
-    fn run_pass(&mut self, budget: &mut Budget) {
-        let now = self.now;
-        let clock = || {
-            self.now.mono.0 += 1;
-            self.now.mono
-        };
-        turn::run_pass(&mut self.shard, now, &mut self.events, &mut self.effects, budget, clock);
-        self.counts.turns += 1;
-        std::mem::swap(&mut self.list, &mut self.effects.list);
-        let mut list = std::mem::take(&mut self.list);
-        for effect in list.drain(..) {
-            self.perform(effect);
-        }
-        self.list = list;
-        self.effects.clear();
     }
 
     fn perform(&mut self, effect: Effect) {
