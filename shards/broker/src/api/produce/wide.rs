@@ -109,12 +109,12 @@ impl Planning {
         cx.wait(Wait::Planning(self))
     }
 
-    fn end(self: Box<Self>, cx: &mut Cx<'_>) -> Result<Outcome, DecodeError> {
+    fn end(self, cx: &mut Cx<'_>) -> Result<Outcome, DecodeError> {
         // The watchdog has not known of these partitions, and the producer sends their batches again.
         if cx.client.usage.as_ref().is_some_and(|usage| usage.is_cut()) {
             return Ok(Outcome::Close(CloseReason::StuckShard));
         }
-        let Self { mut gather, body, planner, mut planned, is_exclusive, .. } = *self;
+        let Self { mut gather, body, planner, mut planned, is_exclusive, .. } = self;
         let (id, _) = read_header(&mut Reader::new(&body), cx.head.version)?;
         planner.end(cx, id, &body, &mut gather, &mut planned);
         cx.is_exclusive = is_exclusive || has_kafka_follower(cx.node, &gather, &planned);
