@@ -1,8 +1,8 @@
 //! What waits at a gate, and what passes next: the dirty ranges of files, and cold reads.
 //!
-//! Each full mebibyte of a file is due at once, and makes up the *backlog*. The rest becomes due after ten
-//! seconds, if nothing else waits, so that the kernel's flusher finds little. Files take turns, and so do
-//! writes and reads, each with a run that is long enough for a disk that seeks.
+//! Each full *chunk* of a file, of 256 KiB to 1 MiB, is due at once, and makes up the *backlog*. The rest
+//! becomes due after ten seconds, if nothing else waits, so that the kernel's flusher finds little. Files take
+//! turns, and so do writes and reads, each with a run that is long enough for a disk that seeks.
 //!
 //! A small backlog is *spaced*: one piece passes at a time, at even intervals (`spacing.rs`). Once it grows,
 //! or the device falls behind those intervals, it passes at the window's rate. So does a file that a sync
@@ -20,18 +20,17 @@ use std::sync::{Arc, Weak};
 use broker::node::disk_budget::DeviceLoad;
 use protocol::{Map, Mono};
 
-use super::spacing::Spacing;
+use super::spacing::{CHUNK_BYTES_MAX, Spacing};
 use super::window::{Direction, Ticket, Window};
 
 /// Write-back ends at a multiple of this, and so of every page size.
 pub const GRAIN_BYTES: u64 = 64 << 10;
-const CHUNK_BYTES: u64 = 1 << 20;
 const FILE_RUN_BYTES: u64 = 16 << 20;
 const DIRECTION_RUN_BYTES: u64 = 4 << 20;
 /// While a sync waits, write-back has this many runs for each one of reads.
 const AWAITED_RUNS_COUNT: u64 = 8;
 /// A backlog is small while the ready files have at most this much due on average.
-const SMALL_FILE_BYTES_MAX: u64 = 2 * CHUNK_BYTES;
+const SMALL_FILE_BYTES_MAX: u64 = 2 * CHUNK_BYTES_MAX;
 /// Until the next piece is this late, one chunk passes at a time. A volume with saved capacity looks fast,
 /// and a window that has grown meanwhile would be a long queue once that is spent.
 const BEHIND_MS: i64 = 30;
@@ -134,7 +133,7 @@ impl<F, R> Queue<F, R> {
         self.backlog_bytes += dirty.due_end - dirty.from;
         self.dirty_bytes += dirty.end - dirty.from;
         self.spacing.on_appended(end - start);
-        self.make_due(now, key, end - end % CHUNK_BYTES);
+        self.make_due(now, key, end - end % self.spacing.chunk_bytes());
     }
 
     /// Makes all of a file due, or of every file, before any other write-back. Returns the files to wait for.
@@ -183,7 +182,7 @@ impl<F, R> Queue<F, R> {
         } else if self.window.has_write() || self.spaced_until(now).is_some() {
             return None;
         } else {
-            self.window.write_size_max(now, 1).min(CHUNK_BYTES)
+            self.window.write_size_max(now, 1).min(CHUNK_BYTES_MAX)
         };
         let size = size_max.min(dirty.due_end - dirty.from);
         self.may_begin(now, Direction::Write, size, !self.reads.is_empty()).then_some(size)

@@ -5,6 +5,12 @@
 
 use protocol::Mono;
 
+use super::window::PIECE_BYTES_MIN;
+
+pub const CHUNK_BYTES_MAX: u64 = 1 << 20;
+/// Small chunks leave less to the kernel's flusher, but each takes system calls. So a chunk is the smallest
+/// of which the appends fill at most this many a second.
+const CHUNKS_PER_SECOND: f64 = 50.0;
 /// The rate of the appends is a moving average over about this long.
 const AVERAGE_S: f64 = 2.0;
 /// Write-back is this much faster than the appends, so that a backlog ends before the next begins.
@@ -34,6 +40,12 @@ impl Spacing {
         let elapsed_s = now.since(std::mem::replace(&mut self.measured_at, now)).as_secs_f64();
         let bytes = std::mem::take(&mut self.appended_bytes) as f64;
         self.append_rate = (self.append_rate * AVERAGE_S + bytes) / (AVERAGE_S + elapsed_s);
+    }
+
+    /// A file becomes due up to its last multiple of this.
+    pub fn chunk_bytes(&self) -> u64 {
+        let bytes = (self.append_rate / CHUNKS_PER_SECOND) as u64;
+        bytes.clamp(PIECE_BYTES_MIN, CHUNK_BYTES_MAX).next_power_of_two()
     }
 
     /// A piece of `size` bytes has begun. `dirty_bytes` are those of all files, due or not.

@@ -252,9 +252,20 @@ fn evenly_filled_files_are_written_back_at_even_intervals() {
     }
 }
 
-/// Twelve files have just become due together.
-fn with_full_mebibytes() -> Bench {
-    let mut bench = Bench::steady(FAST, 12, 4);
+#[test]
+fn a_light_load_leaves_little_to_the_flusher() {
+    for ms in [1, 500, 1000, 1500] {
+        let mut bench = Bench::steady(FAST, 12, 4);
+        bench.run(ms);
+        bench.queue.expedite(bench.now, None);
+        let dirty_bytes = bench.queue.load(bench.now).write_bytes;
+        assert!(dirty_bytes <= 12 * (PIECE_BYTES_MIN + GRAIN_BYTES), "{dirty_bytes} bytes after {ms} ms");
+    }
+}
+
+/// Many files have just become due together.
+fn with_full_chunks() -> Bench {
+    let mut bench = Bench::steady(FAST, 48, 4);
     while bench.queue.load(bench.now).write_bytes < 6 * MIB {
         bench.run(1);
     }
@@ -265,7 +276,7 @@ fn with_full_mebibytes() -> Bench {
 
 #[test]
 fn a_growing_backlog_is_written_back_at_the_rate_of_the_device() {
-    let mut bench = with_full_mebibytes();
+    let mut bench = with_full_chunks();
     bench.produce_mb = 2 * FAST.rate_mb;
     bench.run(100);
     let outcome = bench.run(500);
@@ -275,11 +286,11 @@ fn a_growing_backlog_is_written_back_at_the_rate_of_the_device() {
 
 #[test]
 fn a_sync_and_a_read_do_not_wait_for_the_spacing() {
-    let mut bench = with_full_mebibytes();
+    let mut bench = with_full_chunks();
     bench.consumers = vec![(0, 0); 8];
     assert!(bench.run(100).read_mb >= FAST.rate_mb * 80 / 100);
 
-    let mut bench = with_full_mebibytes();
+    let mut bench = with_full_chunks();
     bench.produce_mb = 0;
     bench.queue.expedite(bench.now, None);
     bench.run(15);
@@ -362,7 +373,7 @@ fn drain(bench: &mut Bench) -> Vec<(u64, u64, u64)> {
 }
 
 #[test]
-fn full_mebibytes_are_due_at_once_and_the_rest_after_ten_seconds_without_its_last_page() {
+fn full_chunks_are_due_at_once_and_the_rest_after_ten_seconds_without_its_last_page() {
     let mut bench = Bench::new(FAST);
     bench.append(0, MIB + 200_000);
     bench.append(1, 70_000);
