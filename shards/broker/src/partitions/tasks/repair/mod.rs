@@ -164,6 +164,7 @@ impl Repairs {
         if start.has_moved {
             self.update_cases(cx, table, key);
         }
+        let is_stale = table.stale.contains(cx.node, key);
         let Some(partition) = table.entries.get_mut(&key).and_then(Entry::open) else { return };
         let Repairs { damaged: all, runs, queue } = self;
         let Some(damaged) = all.get_mut(&key) else { return };
@@ -188,7 +189,8 @@ impl Repairs {
             |case: &&mut Case| (case.retry_at.max(cx.now.mono), if has_gaps { -case.hole.end.0 } else { 0 });
         let Some(case) = damaged.cases.iter_mut().filter(is_due).min_by_key(order) else { return };
         let retry_at = case.retry_at;
-        if cx.now.mono < retry_at {
+        // A repair may move the log start, so it needs the current config. Its timer refreshes the replica.
+        if cx.now.mono < retry_at || is_stale {
             damaged.arm(&mut cx.node.timers, key, retry_at);
         } else if runs.values().all(|run| run.dir != partition.dir) {
             let whole = case.compacted.pop();
