@@ -203,7 +203,7 @@ browser_tests() {
   for path in tests/console/*.test.js; do has "$*" "$(basename "$path" .test.js)" || paths+=("$path"); done
   browser --test --test-concurrency=1 --test-reporter=spec "${paths[@]}"
 }
-need_release() { git cat-file -e '207d4781^{commit}' 2> /dev/null || skip needs release 207d4781, which a shallow clone lacks; }
+need_release() { git cat-file -e '88dfa93c^{commit}' 2> /dev/null || skip needs release 88dfa93c, which a shallow clone lacks; }
 need_network() { { unshare --net true && [ -w /dev/net/tun ]; } 2> /dev/null || skip needs root, network namespaces and /dev/net/tun; }
 need_mounts() { unshare --mount true 2> /dev/null || skip needs root to mount small disks; }
 # count VARIABLE DEFAULT NIGHTLY_VALUE: exports how much a long part runs, unless the caller has, and notes it for its row.

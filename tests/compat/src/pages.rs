@@ -17,8 +17,7 @@ const SUMMARY: &str = "Of Kafka's own integration tests";
 /// The overview names this many commits of a row. The appendix names all.
 const COMMITS_MAX: usize = 2;
 /// The commits of saved results that belong to an earlier release.
-const EARLIER_COMMITS: [&str; 7] =
-    ["2b31d728", "2fe4d72c", "334e6867", "43f20e1a", "53fc00c3", "cf9de875", "dbb53033"];
+const EARLIER_COMMITS: [&str; 6] = ["2b31d728", "53fc00c3", "9804f4a8", "cb7d92b5", "dd454182", "e3cb6bdd"];
 /// The appendix names the tests of a reason up to this count, and all that fail.
 const NAMES_MAX: usize = 6;
 

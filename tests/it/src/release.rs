@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-pub const COMMIT: &str = "207d4781";
+pub const COMMIT: &str = "88dfa93c";
 
 /// Builds the release's broker and the appliance's init, which share most dependencies.
 pub const BUILD: &str = "cargo build -q --locked --release -p corelog -p appliance";
