@@ -18,7 +18,7 @@ use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::client::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use protocol::client::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
 use serde_json::Value;
 
 use crate::hung_disk::produce;
@@ -71,20 +71,15 @@ fn pause(node: &Node) {
     node.signal("CONT");
 }
 
-/// A shard decodes a Produce in one piece. The request grows until it takes long in this build.
+/// A shard copies a SyncGroup in one piece. This one is nearly as large as a request may be.
 pub fn keep_busy(node: &Node) {
-    for count in [100_000, 1_000_000, 6_000_000] {
-        let mut loud = connect(node, "loud");
-        let partition_data = (0..count).map(|index| PartitionProduceData { index, records: None }).collect();
-        let topic = TopicProduceData { name: "unknown".into(), partition_data, ..Default::default() };
-        let request = ProduceRequest { acks: 0, topic_data: vec![topic], ..Default::default() };
-        let took = timed(|| {
-            loud.send_without_response(&request, 9).expect("the node runs");
-            loud.recv_frame().expect_err("the node closes the connection after an error");
-        });
-        if took > STALL {
-            break;
-        }
+    let bytes = [0; 380];
+    let assignment = SyncGroupRequestAssignment { member_id: "member".into(), assignment: bytes[..].into() };
+    let assignments = vec![assignment; 260_000];
+    let request = SyncGroupRequest { group_id: "unknown".into(), assignments, ..Default::default() };
+    let mut loud = connect(node, "loud");
+    for _ in 0..3 {
+        loud.call(&request, 3).expect("it gets a response");
     }
 }
 
@@ -227,7 +222,7 @@ fn client_that_keeps_the_shard_busy_is_named() {
     let mut node = Node::format("slow-busy", &[("corelog.shards", "1"), ("corelog.slow.request.ms", "40")]);
     let admin = start(&mut node);
     let felt = around(&node, produce_to(2), || keep_busy(&node));
-    assert_explained(admin, "Produce", felt, ("busy-shard", "Produce of client loud"));
+    assert_explained(admin, "Produce", felt, ("busy-shard", "SyncGroup of client loud"));
 }
 
 #[test]
