@@ -114,6 +114,8 @@ impl Shard {
             tiered.check(&self.partitions);
         }
         self.requests.check(&self.node, &self.partitions);
+        let steps = &self.node.steps;
+        assert!(steps.len() < 100_000, "steps multiply, such as {:?}", steps.back());
     }
 
     /// For the simulator, which compares replicas across nodes.

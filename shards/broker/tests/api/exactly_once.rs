@@ -432,6 +432,25 @@ fn a_marker_lost_in_a_power_loss_leaves_no_hanging_transaction() {
     }
 }
 
+/// Each of the coordinators rejects every query, and retries must not multiply meanwhile.
+#[test]
+fn a_hanging_transaction_is_ended_after_its_coordinators_were_offline_for_a_minute() {
+    let mut script = Script::new();
+    script.rig.apply(&[Record::RemoveTopic { id: uuid(TRANSACTIONS) }]);
+    script.rig.topic("__transaction_state", 5, 16);
+    script.begin().expect("it lives");
+    script.write(0, "a").expect("it lives");
+    script.end(true).expect("it lives");
+    script.lose("t-0", false);
+    (0..16).for_each(|index| script.lead(5, index, -1, 6));
+    script.rig.restart();
+    script.rig.pass(60_000);
+    assert_eq!(script.values(0), "");
+    (0..16).for_each(|index| script.lead(5, index, 1, 7));
+    script.rig.pass(500);
+    assert_eq!(script.values(0), "a");
+}
+
 /// The coordinator has lost the record that added the partition, and the producer continues. A commit would
 /// omit the batches already in that partition.
 #[test]

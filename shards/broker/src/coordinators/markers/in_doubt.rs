@@ -47,6 +47,8 @@ struct Round {
     waiting: BTreeSet<u32>,
     /// The coordinators in `waiting` whose request must be sent or retried.
     retry: BTreeSet<u32>,
+    /// When those requests are sent. They share one timer.
+    retry_at: Mono,
     /// Another broker has some of the coordinators.
     is_partial: bool,
     /// When a partial round stops waiting for a loading coordinator.
@@ -95,6 +97,7 @@ impl Coordinators {
             open: open.into(),
             doubts: doubts.into_iter().map(Some).collect(),
             retry: waiting.clone(),
+            retry_at: turn.now.mono,
             deadline: turn.now.mono.after_ms(PARTIAL_MS),
             is_partial: waiting.len() < count as usize,
             waiting,
@@ -105,8 +108,9 @@ impl Coordinators {
 
     /// Sends the Resolve requests and markers that are due.
     pub(in crate::coordinators) fn advance_in_doubt(&mut self, turn: &mut Turn<'_>) {
+        let now = turn.now.mono;
         if let Some(topic) = turn.node.topic_named(TRANSACTION_TOPIC).map(|topic| topic.id) {
-            for (token, round) in &mut self.in_doubt.rounds {
+            for (token, round) in self.in_doubt.rounds.iter_mut().filter(|(_, it)| it.retry_at <= now) {
                 for partition in std::mem::take(&mut round.retry) {
                     let key = PartitionKey { topic, partition: PartitionIndex(partition as i32) };
                     let request = Request::Resolve(Arc::clone(&round.open));
@@ -120,7 +124,6 @@ impl Coordinators {
                 }
             }
         }
-        let now = turn.now.mono;
         let step_count = turn.node.identity.slices.step_count;
         let mut left = step_count;
         let is_due = |_: &Token, (_, retry): &mut (Doubt, Option<Mono>)| {
@@ -170,8 +173,12 @@ impl Coordinators {
                 Vec::new()
             }
             Err(_) => {
+                if round.retry.is_empty() {
+                    round.retry_at = turn.now.mono.after_ms(RETRY_MS);
+                    turn.node.timers.insert(round.retry_at, Timer::RetryVerification);
+                }
                 round.retry.insert(row);
-                return turn.node.timers.insert(turn.now.mono.after_ms(RETRY_MS), Timer::RetryVerification);
+                return;
             }
         };
         round.waiting.remove(&row);
