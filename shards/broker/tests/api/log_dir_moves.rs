@@ -410,6 +410,24 @@ fn a_move_polls_a_log_that_cannot_be_paused_yet() {
     assert!(rig.running().turns - before < 100);
 }
 
+/// The metadata already assigns the destination, and the broker is not registered to correct that.
+#[test]
+fn repeated_requests_do_not_make_a_waiting_move_poll_more_often() {
+    let mut rig = Rig::shards_of(Shape { dirs: vec![0, 1], ..Shape::default() });
+    rig.topic("t", 1, 1);
+    let directories = Some(vec![rig.running().identity.dirs[1].id]);
+    let named = PartitionChange { directories, ..PartitionChange::of(uuid(1), PartitionIndex(0)) };
+    rig.apply(&[Record::PartitionChange(Box::new(named))]);
+    for _ in 0..30 {
+        let _ = rig.send(2, &to("/d1", "t"));
+        rig.pass(3);
+    }
+    let before = rig.running().turns;
+    rig.pass(1_000);
+    let turns_count = rig.running().turns - before;
+    assert!((10..100).contains(&turns_count), "{turns_count} turns");
+}
+
 #[test]
 fn a_second_alter_replica_log_dirs_cancels_or_redirects_a_move() {
     let mut rig = Rig::node(Shape { dirs: vec![0, 1, 2], ..Shape::default() });

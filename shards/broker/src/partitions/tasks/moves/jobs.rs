@@ -19,7 +19,6 @@ use crate::messages::job::{JobQueue, JobResult, MoveProgress, MoveStep};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
-use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::partitions::cx::Cx;
 use crate::partitions::data_path::failures;
@@ -31,10 +30,6 @@ use crate::partitions::table::operation::{Operation, Retry};
 use crate::partitions::table::placement::{named_dir, report_dir};
 use crate::partitions::table::state::Entry;
 use crate::partitions::table::throttle::Side;
-
-/// How often it is checked whether the metadata still assigns the log dir in which a future replica is to be
-/// created.
-const ASSIGNED_CHECK_MS: i64 = 100;
 
 impl Moves {
     /// Handles a request to move a partition to a log dir. `None` when the response comes later.
@@ -123,7 +118,6 @@ impl Moves {
             }
             Step::ReportSource => {
                 cx.node.send(cx.node.identity.quorum(), Mesh::ReplicaPlaced(key, Some(situation.dir)));
-                cx.node.timers.insert(cx.now.mono.after_ms(ASSIGNED_CHECK_MS), Timer::Move(key));
             }
             Step::Create(to) => self.begin_copy(cx, table, key, to),
             Step::Copy => match table.replication.throttles.wait_ms(cx.now.mono, Side::Move) {
@@ -145,7 +139,7 @@ impl Moves {
 
     /// A timer of a move has fired.
     pub fn wake(&mut self, cx: &mut Cx<'_>, table: &mut Table, key: PartitionKey) {
-        self.on_timer(key);
+        self.on_timer(cx.now.mono, key);
         self.step_move(cx, table, key);
     }
 

@@ -43,6 +43,9 @@ use crate::partitions::table::sizes::FutureSize;
 
 /// The backoff after a full disk, or a step that copied nothing.
 pub(super) const RETRY_MS: i64 = 1_000;
+/// How often it is checked whether the metadata still assigns the log dir in which a future replica is to be
+/// created.
+const ASSIGNED_CHECK_MS: i64 = 100;
 /// How long writes are paused while waiting for the controller to record the new log dir.
 const REPORT_MS: i64 = 2_000;
 /// After `REPORT_MS` has expired, the copy starts again, with a backoff that doubles up to this.
@@ -84,6 +87,8 @@ struct Move {
     has_warned: bool,
     /// The pause before copying. Zero unless the controller did not record the previous attempt.
     backoff_ms: i64,
+    /// When the timer of [`Move::poll`] fires.
+    poll_at: Option<Mono>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -91,7 +96,7 @@ enum Stage {
     /// The next bytes can be copied, or the directory created.
     Copying,
     /// Waits for a timer.
-    BackingOff,
+    BackingOff { until: Mono },
     /// A job is in flight.
     Working,
     /// The log is held, and its file work in flight completes.
@@ -236,7 +241,7 @@ impl Moves {
         let &Situation { dir, assigned, is_offline, is_stopping, is_rewrite_pending } = situation;
         if one.stage == Stage::Copying && is_rewrite_pending && !is_stopping {
             // Either can start only while no copy job is in flight.
-            node.timers.insert(now.after_ms(RETRY_MS), Timer::Move(key));
+            one.poll(node, key, now.after_ms(RETRY_MS));
             return Step::Wait;
         }
         if is_offline || node.dirs.is_failed(one.to) {
@@ -268,6 +273,7 @@ impl Moves {
                 return Step::End(ErrorCode::None);
             }
             if assigned == Some(one.to) {
+                one.poll(node, key, now.after_ms(ASSIGNED_CHECK_MS));
                 return Step::ReportSource;
             }
             one.stage = Stage::Working;
@@ -275,26 +281,28 @@ impl Moves {
         }
         one.complete_requests(ErrorCode::None, responses);
         // A move that backs off lets others go first.
-        if one.stage == Stage::BackingOff || *self.current.get_or_insert(key) != key {
+        if matches!(one.stage, Stage::BackingOff { .. }) || *self.current.get_or_insert(key) != key {
             return Step::Wait;
         }
         match one.stage {
             Stage::Copying => Step::Copy,
             Stage::Reported { .. } if is_recorded => Step::Promote,
             Stage::Held => Step::Settle,
-            Stage::BackingOff | Stage::Working | Stage::Settled | Stage::Reported { .. } => Step::Wait,
+            Stage::BackingOff { .. } | Stage::Working | Stage::Settled | Stage::Reported { .. } => Step::Wait,
         }
     }
 
     pub(super) fn back_off(&mut self, node: &mut Node, key: PartitionKey, until: Mono) {
         if let Some(one) = self.moves.get_mut(&key) {
-            one.stage = Stage::BackingOff;
+            one.stage = Stage::BackingOff { until };
             node.timers.insert(until, Timer::Move(key));
         }
     }
 
-    pub(super) fn on_timer(&mut self, key: PartitionKey) {
-        if let Some(one) = self.moves.get_mut(&key).filter(|one| one.stage == Stage::BackingOff) {
+    pub(super) fn on_timer(&mut self, now: Mono, key: PartitionKey) {
+        let Some(one) = self.moves.get_mut(&key) else { return };
+        one.poll_at.take_if(|at| *at <= now);
+        if matches!(one.stage, Stage::BackingOff { until } if until <= now) {
             one.stage = Stage::Copying;
         }
     }
@@ -450,8 +458,16 @@ impl Move {
             free_bytes: 0,
             is_paced: false,
             has_warned: false,
-
             backoff_ms: 0,
+            poll_at: None,
+        }
+    }
+
+    /// Looks at the move again by this time. A timer for each caller would re-arm itself while the move waits.
+    fn poll(&mut self, node: &mut Node, key: PartitionKey, at: Mono) {
+        if self.poll_at.is_none_or(|armed| at < armed) {
+            self.poll_at = Some(at);
+            node.timers.insert(at, Timer::Move(key));
         }
     }
 
