@@ -29,6 +29,9 @@ use crate::trace::Trace;
 
 /// The timeout for the node to become ready and for clients to finish.
 const SETTLE_TIMEOUT: u64 = 120_000 * MS;
+/// The last consumer has this many times the workload's length on top: its small fetches of cold records
+/// take over ten times as long as the fastest producers took to write them.
+const READING_FACTOR: u64 = 20;
 
 /// The statistics of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -218,7 +221,7 @@ impl World {
     }
 
     fn until(&mut self, what: &str, done: impl Fn(&Self) -> bool) {
-        let limit = self.stage.queue.now() + SETTLE_TIMEOUT;
+        let limit = self.stage.queue.now() + SETTLE_TIMEOUT + READING_FACTOR * self.plan.length;
         while !done(self) {
             self.step();
             if self.stage.queue.now() > limit {
