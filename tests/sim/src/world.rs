@@ -187,9 +187,11 @@ impl World {
             partition_bytes_max: 1 << 20,
         };
         self.add_client(Box::new(Consumer::new(all)));
-        self.until("everything is read", |world| {
-            world.is_ready() && world.are_idle() && !is_between_names(&world.stage.disk.files())
-        });
+        self.until_within(
+            SETTLE_TIMEOUT + READING_FACTOR * self.plan.length,
+            "everything is read",
+            |world| world.is_ready() && world.are_idle() && !is_between_names(&world.stage.disk.files()),
+        );
         self.audit();
         self.stop();
         self.until("the node has stopped", |world| world.stage.node.is_none());
@@ -221,7 +223,11 @@ impl World {
     }
 
     fn until(&mut self, what: &str, done: impl Fn(&Self) -> bool) {
-        let limit = self.stage.queue.now() + SETTLE_TIMEOUT + READING_FACTOR * self.plan.length;
+        self.until_within(SETTLE_TIMEOUT, what, done);
+    }
+
+    fn until_within(&mut self, timeout: u64, what: &str, done: impl Fn(&Self) -> bool) {
+        let limit = self.stage.queue.now() + timeout;
         while !done(self) {
             self.step();
             if self.stage.queue.now() > limit {
