@@ -235,8 +235,8 @@ fn a_fast_device_that_keeps_up_takes_about_one_piece_for_a_mebibyte() {
 
 #[test]
 fn evenly_filled_files_are_written_back_at_even_intervals() {
-    // With 100 files at 4 MB/s, none has a full mebibyte after ten seconds.
-    for (model, files_count, produce_mb) in [(FAST, 12, 4), (FAST, 12, 16), (CAPPED, 100, 30), (FAST, 100, 4)]
+    // With 200 files at 4 MB/s, none has a full chunk after ten seconds.
+    for (model, files_count, produce_mb) in [(FAST, 12, 4), (FAST, 12, 16), (CAPPED, 100, 30), (FAST, 200, 4)]
     {
         let mut bench = Bench::steady(model, files_count, produce_mb);
         bench.run(25_000);
