@@ -2,7 +2,8 @@
 //!
 //! Invariant: a request, and a timer, result or permit of a background task, refreshes its replica before it
 //! is handled. To the floors below, that is a metadata update that has arrived just before the event. So no
-//! task checks for staleness, and none deletes or rewrites records under a config or role that was replaced.
+//! task deletes or rewrites records under a config or role that was replaced. Only repair checks for
+//! staleness itself, since another replica's event can start it.
 //!
 //! A round has no one replica, and waits until nothing is stale. Replication does not refresh: its epochs
 //! fence it, as on a broker whose metadata is late.
