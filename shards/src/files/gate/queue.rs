@@ -1,8 +1,8 @@
 //! What waits at a gate, and what passes next: the dirty ranges of files, and cold reads.
 //!
 //! Each full *chunk* of a file, of 256 KiB to 1 MiB, is due at once, and makes up the *backlog*. The rest
-//! becomes due after ten seconds, if nothing else waits, so that the kernel's flusher finds little. Files take
-//! turns, and so do writes and reads, each with a run that is long enough for a disk that seeks.
+//! becomes due after ten seconds, if nothing else waits, so that the kernel's flusher finds little. Files
+//! take turns, and so do writes and reads, each with a run that is long enough for a disk that seeks.
 //!
 //! A small backlog is *spaced*: one piece passes at a time, at even intervals (`spacing.rs`). Once it grows,
 //! or the device falls behind those intervals, it passes at the window's rate. So does a file that a sync

@@ -463,7 +463,7 @@ impl Move {
         }
     }
 
-    /// Looks at the move again by this time. A timer for each caller would re-arm itself while the move waits.
+    /// Looks at the move again by this time. Callers share one timer, since each re-arms itself.
     fn poll(&mut self, node: &mut Node, key: PartitionKey, at: Mono) {
         if self.poll_at.is_none_or(|armed| at < armed) {
             self.poll_at = Some(at);
