@@ -61,7 +61,8 @@ fn only_large_cold_bulk_reads_wait_and_only_for_their_own_device() {
     let budgets = watch(&core);
     let [file, other] = ["a/0", "b/0"].map(|name| sparse(&core, name));
     let cached = core.file("a/1");
-    assert!(core.append(&cached, 0, &vec![1; PIECE as usize]));
+    // An append would take turns with the reads, and no thread writes back here.
+    std::fs::write(core.dir.join("a/1"), vec![1; PIECE as usize]).unwrap();
     (1..=100).for_each(|index| core.files.read(Token::NONE, file.clone(), index * MIB / 2, PIECE, true));
     let admitted_count = start_all(&mut core);
     assert!(admitted_count < 50 && budgets[0].load().read_bytes > 0, "{admitted_count}");
