@@ -122,7 +122,8 @@ fn jmx_fetch(node: &Node, port: u16) -> Result<String, String> {
     let instance = format!("{{host: 127.0.0.1, port: {port}, conf: [include: {include}]}}");
     write(node, "kafka.yaml", &format!("init_config:\ninstances: [{instance}]\n"));
     let mut command = java();
-    command.args(["-jar", &jar(0)?, "--conf_directory", &path(node, ""), "--check", "kafka.yaml"]);
+    command.args(["-cp", &jar(0)?, "org.datadog.jmxfetch.App"]);
+    command.args(["--conf_directory", &path(node, ""), "--check", "kafka.yaml"]);
     command.args([
         "--reporter",
         "console",
@@ -171,7 +172,7 @@ fn java() -> Command {
     command
 }
 
-/// JMXFetch is the first jar, and the exporter the second.
+/// The first is a wildcard for the jars of JMXFetch, and the second is the exporter's jar.
 fn jar(index: usize) -> Result<String, String> {
     let mut command = Command::new(here().join("peer/clients"));
     command.arg("jmx");

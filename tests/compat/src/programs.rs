@@ -76,7 +76,7 @@ const PROGRAMS: [Program; 10] = [
     },
     Program {
         name: "spring",
-        title: "Spring for Apache Kafka 4.2.0: a listener with a transaction manager",
+        title: "Spring for Apache Kafka 4.2.1: a listener with a transaction manager",
         short: None,
         full: ["3000", "20"],
         more: &[],
@@ -84,7 +84,7 @@ const PROGRAMS: [Program; 10] = [
     },
     Program {
         name: "flink",
-        title: "Flink 2.2.0, exactly-once sink, killed between pre-commit and commit",
+        title: "Flink 2.3.0, exactly-once sink, killed between pre-commit and commit",
         short: None,
         full: ["5000", "20"],
         more: &[],
@@ -100,7 +100,7 @@ const PROGRAMS: [Program; 10] = [
     },
     Program {
         name: "debezium",
-        title: "Debezium 3.7.1, embedded engine on PostgreSQL",
+        title: "Debezium 3.8.0, embedded engine on PostgreSQL",
         short: None,
         full: ["2000", "20"],
         more: &[],
