@@ -23,7 +23,7 @@ SYSTEM_PARTS=$(awk '/^[a-z]/ && $1 != "skip" && $1 != "xfail" && !seen[$1]++ { p
 # (`compat cluster roll-kafka`).
 NEEDS_QUIET="quotas:all bench:agreement bench:capacity soak:healthy cluster:on-off cluster:duplicates cluster:routine cluster:slow-requests
   cluster:takeover cluster:takeover-4.0 cluster:takeover-3.9 cluster:takeover-secured cluster:resize-kafka cluster:resize-mixed
-  migrate:3.6 migrate:3.9 migrate:4.4 it:saturation it:slow-requests it:uptime $SYSTEM_PARTS"
+  migrate:3.6 migrate:3.9 migrate:4.4 it:saturation it:slow-requests it:uptime prometheus:budget $SYSTEM_PARTS"
 # The long parts that a release must pass, as patterns: about six hours. The simulator, crashes, upgrades and takeovers
 # are here whole, and Kafka's suites as a sample. The others repeat these, or test what seldom changes.
 RELEASE_PASS="sim:* cluster:* exchange:* migrate:* soak:* appliance:* bench:* quotas:* packages:debian
@@ -355,7 +355,7 @@ long_part() {
     sim:bugs) lives --test cluster bugs::;;
     it:limits) LIMITS_FULL=1 it --test hostile limits::;;
     it:group-crash) count GROUP_CRASH_SECONDS 60 600; it --test node group_crash::;;
-    it:faults) CLUSTER_FULL=1 it --test cluster -- --skip={balancing,slow_requests,planted_causes,full::accidents,full::budgets,full::pipelining,full::stores,uptime}::;;
+    it:faults) CLUSTER_FULL=1 it --test cluster -- --skip={balancing,slow_requests,planted_causes,full::accidents,full::budgets,full::latency_budget,full::pipelining,full::stores,uptime}::;;
     it:accidents) need python3 java mvn; count ACCIDENTS_SEEDS 40 200; CLUSTER_FULL=1 it --test cluster full::accidents::;;
     it:uptime)
       need cc; count UPTIME_DAYS 400 800; count UPTIME_BATCHES 1000 1000
