@@ -337,7 +337,7 @@ pub struct Resend {
 #[ts(rename_all = "camelCase")]
 pub struct PreviewMove {
     pub from: String,
-    /// The request fails with `conflict` if `from` has another id.
+    /// If `from` has another id, no letter can be moved.
     pub from_id: String,
     /// Up to 100 of `PARTITION:OFFSET`, separated by commas.
     pub records: String,

@@ -100,7 +100,7 @@ export type PayloadInput = {
 
 export type PreviewMove = {
   from: string,
-  /** The request fails with `conflict` if `from` has another id. */
+  /** If `from` has another id, no letter can be moved. */
   fromId: string,
   /** Up to 100 of `PARTITION:OFFSET`, separated by commas. */
   records: string,
