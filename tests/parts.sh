@@ -70,7 +70,7 @@ long_parts() {
     appliance:{qemu,network,management,changes,disks,board,sickness,tuning,rolling} \
     cluster:upgrade packages:{pgo,pgo-script,debian,cargo-install,targets} \
     kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl} \
-    kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
+    kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups,connect} \
     kafka-tests:{own-cluster,tiered} kafka-tests:own-{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl-{1..3}} \
     kafka-tests:own-{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
     cluster:{moves,moves-mixed,resize,resize-kafka,resize-mixed,skew,skew-kafka,slow-requests} \
