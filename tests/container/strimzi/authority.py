@@ -15,6 +15,9 @@ class Certificate:
         options = ["-subj", subject, "-keyout", self.key, "-out", self.crt]
         if issuer:
             options += ["-CA", issuer.crt, "-CAkey", issuer.key, "-addext", "basicConstraints=CA:FALSE"]
+        else:
+            # Python's default context rejects a CA without it.
+            options += ["-addext", "keyUsage=critical,keyCertSign,cRLSign"]
         if names:
             options += ["-addext", "subjectAltName=" + ",".join(names)]
         sh("openssl", "req", "-x509", "-newkey", "rsa:2048", "-sha512", "-nodes", "-days", 365, *options)
