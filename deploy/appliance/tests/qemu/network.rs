@@ -40,6 +40,9 @@ fn write_across(boots: &mut [Boot], address: SocketAddr, changes: &[(&str, &str)
     let mut ledger = Ledger::open(address, "orders", 0, -1, true, 1);
     retry(|| ledger.write_round(&mut connect(address)));
     let mut connection = connect(address);
+    // QEMU's user network accepts a connection before the guest does. If a cut then drops the end of the
+    // handshake, it does not retransmit.
+    ledger.write_round(&mut connection).expect("all links are up");
     for (change, effect) in changes {
         let seen = boots[0].console().matches(effect).count();
         let start = Instant::now();
