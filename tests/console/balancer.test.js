@@ -9,15 +9,24 @@ const SETTINGS = ["enable=true", "interval.ms=1000", "disk.percent.max=100"].map
 const test = suite({ overrides: (cluster) => [...SETTINGS, ...cluster.peerSettings()] }, () => {});
 
 test("a standby broker shows the active one's state, and each move with its reason", async (tab, cluster) => {
+  const seeMoves = () => tab.seeRows("Recent moves", ["Topic", "Outcome"], [["skewed", "Completed"], ["skewed", "Completed"]]);
+  // The first broker to announce itself runs the balancer only until an older one has.
+  await eventually(async () => {
+    const configs = await cluster.tool("configs --describe --entity-type brokers --entity-default");
+    for (const node of [1, 2, 3]) assert.ok(configs.includes(`corelog.balancer.candidate.${node}=`), configs);
+  });
+  await cluster.tool("topics --create --topic skewed --replica-assignment 1,1,1");
+  await tab.go("");
+  await seeMoves();
   const active = await eventually(async () => {
     const reports = await Promise.all([1, 2, 3].map(async (node) => (await fetch(`${cluster.url(node)}api/node/balancer`)).json()));
     assert.deepEqual(reports.map(({ state }) => state).sort(), ["balanced", "standby", "standby"]);
-    return reports.find(({ state }) => state === "balanced").activeBroker;
+    assert.equal(new Set(reports.map(({ activeBroker }) => activeBroker)).size, 1);
+    return reports[0].activeBroker;
   });
-  await cluster.tool("topics --create --topic skewed --replica-assignment 1,1,1");
   tab.url = cluster.url((active % 3) + 1);
   await tab.go("");
-  await tab.seeRows("Recent moves", ["Topic", "Outcome"], [["skewed", "Completed"], ["skewed", "Completed"]]);
+  await seeMoves();
   assert.deepEqual((await tab.rows("Recent moves", ["Replicas"])).flat().sort(), ["1 → 2", "1 → 3"]);
   for (const [reason] of await tab.rows("Recent moves", ["Reason"])) assert.match(reason, /replicas/);
   await tab.page.getByRole("region", { name: "Balancer" }).getByText("Balanced").waitFor();
