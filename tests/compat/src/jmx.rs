@@ -9,6 +9,7 @@ use client::{Connection, ProduceOptions};
 use it::node::{Node, free_ports};
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp};
+use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -124,14 +125,8 @@ fn jmx_fetch(node: &Node, port: u16) -> Result<String, String> {
     let mut command = java();
     command.args(["-cp", &jar(0)?, "org.datadog.jmxfetch.App"]);
     command.args(["--conf_directory", &path(node, ""), "--check", "kafka.yaml"]);
-    command.args([
-        "--reporter",
-        "console",
-        "--log_level",
-        "INFO",
-        "--log_location",
-        &path(node, "fetch.log"),
-    ]);
+    command.args(["--reporter", "console", "--log_level", "INFO"]);
+    command.stdout(File::create(path(node, "fetch.log")).map_err(|error| error.to_string())?);
     let is_complete = |log: &str| {
         let has_records = |line: &str| line.contains("records[") && line.ends_with(&format!("= {RECORDS}.0"));
         log.lines().any(has_records) && log.contains("jvm.heap_memory[") && log.contains(" = OK")
@@ -147,7 +142,7 @@ fn exporter(node: &Node, port: u16, web: u16) -> Result<String, String> {
     write(node, "exporter.yaml", &format!("hostPort: 127.0.0.1:{port}\nrules: [pattern: '.*']\n"));
     let mut command = java();
     let web = SocketAddr::from((Ipv4Addr::LOCALHOST, web));
-    command.args(["-jar", &jar(1)?, &web.to_string(), &path(node, "exporter.yaml")]);
+    command.args(["-jar", &jar(1)?, &web.to_string(), &path(node, "exporter.yaml")]).stdout(Stdio::null());
     let scraped = while_running(command, || it::http::call(web, "GET", "/metrics", "").ok());
     let (_, text) = scraped.ok_or("the exporter does not answer")?;
     let count = format!("name=\"MessagesInPerSec\",topic=\"counted\"}} {RECORDS}.0");
@@ -160,7 +155,7 @@ fn exporter(node: &Node, port: u16, web: u16) -> Result<String, String> {
 
 /// Runs a program that does not end by itself until `result` has one.
 fn while_running<T>(mut command: Command, result: impl FnMut() -> Option<T>) -> Option<T> {
-    let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().ok()?;
+    let mut child = command.stderr(Stdio::null()).spawn().ok()?;
     let result = it::cluster::poll(WAIT_MAX, result);
     let _ = child.kill().and_then(|()| child.wait());
     result
