@@ -320,6 +320,10 @@ long_part() {
       need python3 kcat; build_broker || return;;
     suites) need python3 go cc c++ make java javac mvn ip; build || return;;
     clients | smoke) need python3 node npm go java javac mvn; build || return;;
+    kafka-tests)
+      # The logs of a failed test must outlast the next part.
+      export OUT=$PWD/target/kafka-tests/$2
+      need python3 java javac mvn; build || return;;
     services)
       unshare -Urn true 2> /dev/null || skip needs network namespaces
       need ip openssl; build || return;;
