@@ -1,6 +1,7 @@
 //! Built-in equivalents of public Kafka plugins: static quotas and topic policies.
 
 use client::Connection;
+use it::cluster::wait_until;
 use it::node::Node;
 use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
 use protocol::client::incremental_alter_configs::{
@@ -64,7 +65,8 @@ fn topic_policy_and_static_quota_plugin_settings_are_enforced() {
     assert_eq!(create(&mut connection, "lower"), 0);
     assert_eq!(set_min_isr(&mut connection, "lower", "1"), POLICY_VIOLATION);
     assert_eq!(set_min_isr(&mut connection, "lower", "2"), 0);
-    assert!(throttled_ms(&mut connection, "lower") > 0);
+    // A background job measures the free space.
+    wait_until("the producer is throttled", || throttled_ms(&mut connection, "lower") > 0);
     drop(connection);
     assert!(node.stop().success());
 }
