@@ -62,7 +62,6 @@ pub fn count<'a>(outcomes: impl IntoIterator<Item = &'a Outcome>, words: &[Word]
 pub fn commits<'a>(outcomes: impl IntoIterator<Item = &'a Outcome>, count_max: usize) -> String {
     let counts = commit_counts(outcomes.into_iter().map(|outcome| outcome.commit.as_str()));
     let named: Vec<String> = counts.iter().take(count_max).map(|(commit, _)| format!("`{commit}`")).collect();
-    let is_earlier = |commit: &str| EARLIER_COMMITS.iter().any(|earlier| commit.starts_with(earlier));
     let age = match counts.iter().filter(|(commit, _)| is_earlier(commit)).count() {
         0 => "",
         count if count == counts.len() => " (before this release)",
@@ -73,6 +72,10 @@ pub fn commits<'a>(outcomes: impl IntoIterator<Item = &'a Outcome>, count_max: u
         0 => named.join(", ") + age,
         more => format!("{} and {more} more{age}", named.join(", ")),
     }
+}
+
+fn is_earlier(commit: &str) -> bool {
+    EARLIER_COMMITS.iter().any(|earlier| commit.starts_with(earlier))
 }
 
 /// Abbreviates the hash, and keeps a suffix.
@@ -130,12 +133,17 @@ fn summary(integration: &Results, system: &Results) -> String {
         let pending = if pending > 0 { format!(", {pending} have not run") } else { String::new() };
         format!("{passed} pass, {failed} fail{pending} and {cannot} cannot run")
     };
-    let ours = count(integration.values().chain(system.values()), &[Word::Fail]);
+    let outcomes = integration.values().chain(system.values());
+    let ours = count(outcomes.clone(), &[Word::Fail]);
+    let age = match outcomes.filter(|outcome| is_earlier(&outcome.commit)).count() {
+        0 => String::new(),
+        count => format!(" Earlier releases gave {count} of these results."),
+    };
     let system =
         if system.is_empty() { String::new() } else { format!("; of its system tests, {}", clause(system)) };
     format!(
         "{SUMMARY} on clusters, {}{system}. \
-         [Corelog causes {ours} of these failures](docs/reference/compatibility.md#other-peoples-suites), and the others come from the tests or their setup.",
+         [Corelog causes {ours} of these failures](docs/reference/compatibility.md#other-peoples-suites), and the others come from the tests or their setup.{age}",
         clause(integration)
     )
 }
@@ -309,7 +317,17 @@ mod tests {
             .collect();
         let line = summary(&results, &Results::new());
         assert!(line.contains("1 pass, 2 fail and 0 cannot run. [Corelog causes 1 of"), "{line}");
-        assert!(!line.contains("aaaaaaaa"), "{line}");
+        assert!(!line.contains("aaaaaaaa") && line.ends_with("their setup."), "{line}");
+    }
+
+    #[test]
+    fn the_readme_counts_the_results_of_earlier_releases() {
+        let results: Results = [("a", "aaaaaaaa"), ("b", EARLIER_COMMITS[0])]
+            .into_iter()
+            .map(|(name, commit)| (name.to_owned(), Outcome::new(Word::Pass, commit, "")))
+            .collect();
+        let line = summary(&results, &results);
+        assert!(line.ends_with(" Earlier releases gave 2 of these results."), "{line}");
     }
 
     #[test]
