@@ -146,12 +146,22 @@ fn delayed_fetches_of_many_partitions_use_bounded_memory() {
             settle(node);
         }
         let mut stream = wire::connect(node.address());
-        for (request, throttle_ms) in [(fetch, 50), (timed_fetch(1, 0), 0)] {
-            stream.write_all(&request).expect("it is open");
+        let mut throttle_ms_of = |request: &[u8]| {
+            stream.write_all(request).expect("it is open");
             let Outcome::Response(body) = outcome(&mut stream, Instant::now() + WAIT_MAX) else {
                 panic!("it waits")
             };
-            assert_eq!(body[4..8], int(throttle_ms));
+            u32::from_be_bytes(body[4..8].try_into().expect("four bytes"))
+        };
+        // While the steps of the other fetches delay its own, the throttle can end before the response.
+        it::cluster::wait_until("a further fetch is throttled", || throttle_ms_of(&fetch) == 50);
+        assert_eq!(throttle_ms_of(&timed_fetch(1, 0)), 0);
+
+        // A burst arrives faster than the node takes steps.
+        streams.iter_mut().for_each(|stream| stream.write_all(&fetch).expect("it is open"));
+        let last = streams.last_mut().expect("there are some");
+        for _ in 0..2 {
+            assert_eq!(outcome(last, Instant::now() + WAIT_MAX).letter(), 'a');
         }
         streams
     });

@@ -19,7 +19,7 @@ use protocol::{ErrorCode, Map, Mono, Set};
 use super::entries::{self, Topics, position};
 use super::session::{Opening, SessionCache};
 use super::wait::FetchWait;
-use super::{followers, new_session};
+use super::{followers, new_session, wide};
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
 use crate::messages::fetch_session::TopicRef;
@@ -60,6 +60,9 @@ struct Update {
 pub(super) fn start(cx: &mut Cx<'_>, body: BytesMut, opening: &Opening) -> Outcome {
     if *opening == Opening::Full {
         return new_session::start(cx, body);
+    }
+    if !wide::has_room(cx) {
+        return super::begin_undecoded(cx, &body, opening);
     }
     let Ok(mut request) = FetchRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return super::begin_undecoded(cx, &body, opening);
@@ -127,6 +130,15 @@ impl Listed {
     pub fn expedite(&mut self, now: Mono) {
         self.limits.max_wait_ms = 0;
         self.fetch.deadline = now;
+    }
+
+    /// The memory of its lists of topics, which may have no partitions.
+    pub(super) fn topics_size(&self) -> usize {
+        let forgotten_count = match &self.target {
+            Target::Entries(_) => 0,
+            Target::Session(update) => update.forgotten.capacity(),
+        };
+        (self.topics.capacity() + forgotten_count) * size_of::<(TopicRef, IntoIter<i32>)>()
     }
 
     /// Removes a session that is half updated, since its limits have not been checked.

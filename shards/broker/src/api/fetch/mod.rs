@@ -251,7 +251,9 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
     if fetch.awaits_disk() {
         return cx.wait(Wait::Fetch(fetch));
     }
-    if fetch.entries.len() > cx.node.identity.slices.inline_entries_count && wide::must_record(&fetch) {
+    if fetch.entries.len() > cx.node.identity.slices.inline_entries_count
+        && wide::records_in_steps(cx, &fetch)
+    {
         return wide::begin_recording(cx, fetch);
     }
     let outcome = response::respond(cx, &mut fetch);
@@ -389,7 +391,10 @@ fn fetched_by(cx: &Cx<'_>, request: &FetchRequestView<'_>) -> FetchedBy {
 #[inline(always)]
 fn dispatch_all(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     fetch.missing = fetch.entries.iter().filter(|entry| entry.result.is_none()).count() as u32;
-    if fetch.missing as usize > cx.node.identity.slices.inline_entries_count && !fetch.pipelining.is_on() {
+    if fetch.missing as usize > cx.node.identity.slices.inline_entries_count
+        && !fetch.pipelining.is_on()
+        && wide::has_room(cx)
+    {
         return wide::begin(cx, fetch);
     }
     for index in 0..fetch.entries.len() {

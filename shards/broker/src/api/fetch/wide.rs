@@ -6,12 +6,36 @@
 //!
 //! Once the results are final, further steps record them in its session and cancel its watches. Only the
 //! encoding is left to the last one.
+//!
+//! A fetch keeps its entries between steps, even if it may not wait for records, and they are many times the
+//! size of its request. So while the fetches in steps use much memory, further ones run inline.
 
-use super::wait::{FetchWait, Stage};
+use super::wait::{FetchEntry, FetchWait, Stage};
 use super::{drop_watches, fetch_partition, proceed, response};
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
 use crate::messages::timer::Timer;
+
+/// The memory for a shard's fetches in steps. One more fetch may exceed it.
+const STEPPING_SIZE_MAX: usize = 32 << 20;
+
+/// Whether another fetch may take steps.
+#[cold]
+pub(super) fn has_room(cx: &Cx<'_>) -> bool {
+    let sizes = cx.node.steps.iter().filter_map(|step| {
+        let Timer::WideFetch(request) = step else { return None };
+        match cx.waiting.get(*request)? {
+            Wait::Listed(listed) => Some(entries_size(&listed.fetch) + listed.topics_size()),
+            Wait::Fetch(fetch) => Some(entries_size(fetch)),
+            _ => None,
+        }
+    });
+    sizes.sum::<usize>() <= STEPPING_SIZE_MAX
+}
+
+fn entries_size(fetch: &FetchWait) -> usize {
+    fetch.entries.capacity() * size_of::<FetchEntry>()
+}
 
 #[cold]
 pub(super) fn begin(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
@@ -22,8 +46,8 @@ pub(super) fn begin(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 
 /// A follower's window is decided together with its session.
 #[cold]
-pub(super) fn must_record(fetch: &FetchWait) -> bool {
-    fetch.stage != Stage::Recorded && !fetch.pipelining.uses_window()
+pub(super) fn records_in_steps(cx: &Cx<'_>, fetch: &FetchWait) -> bool {
+    fetch.stage != Stage::Recorded && !fetch.pipelining.uses_window() && has_room(cx)
 }
 
 #[cold]
