@@ -36,6 +36,8 @@ pub struct Application {
     /// When a producer's record was acknowledged, or a reader had once more got records of every partition.
     pub progress: Vec<Instant>,
     pub errors: Vec<Error>,
+    /// Whether it never started, so that its errors do not count.
+    pub is_left_out: bool,
     /// The partitions that it has read since its last progress.
     partitions: BTreeSet<String>,
 }
@@ -61,7 +63,21 @@ impl Role {
 
 impl Application {
     pub fn new(library: &'static str, role: Role, started: Instant) -> Self {
-        Self { library, role, started, progress: Vec::new(), errors: Vec::new(), partitions: BTreeSet::new() }
+        Self {
+            library,
+            role,
+            started,
+            progress: Vec::new(),
+            errors: Vec::new(),
+            is_left_out: false,
+            partitions: BTreeSet::new(),
+        }
+    }
+
+    /// A new producer of Platformatic sends producer id 0 instead of -1 in InitProducerId. So after any failure,
+    /// a copier cannot take over its own transactional id.
+    pub fn is_fenced_for_good(&self) -> bool {
+        self.library == "platformatic" && self.errors.last().is_some_and(|it| it.kind == "PRODUCER_FENCED")
     }
 
     /// The periods without progress, each with its start. The last one ends `now`.

@@ -29,7 +29,7 @@ impl Counts {
     pub fn of(applications: &[Application], steps: &[(Instant, &'static str)], now: Instant) -> Self {
         let mut counts = Self::default();
         let step_at = |at| steps.iter().rfind(|(start, _)| *start <= at).map(|(_, step)| *step);
-        for application in applications {
+        for application in applications.iter().filter(|it| !it.is_left_out) {
             let mut add = |kind: String, step, text: String| {
                 let it = counts.0.entry((application.library, application.role, kind)).or_default();
                 if it.count == 0 {
@@ -122,6 +122,15 @@ mod tests {
         assert_eq!(kinds(&run(Role::Copier, &STEADY, &[(5, "early"), (40, "late")])), ["late"]);
         assert_eq!(kinds(&run(Role::Copier, &[29, 55, 70, 85], &[])), ["no progress for 20s"]);
         assert_eq!(kinds(&run(Role::Copier, &[29, 35], &[])), ["no progress for 20s", "no progress for 60s"]);
+    }
+
+    #[test]
+    fn an_application_that_is_left_out_does_not_count() {
+        let start = Instant::now();
+        let mut application = Application::new("platformatic", Role::Copier, start);
+        application.errors.push(Error { at: start, kind: "PRODUCER_FENCED".to_owned(), text: String::new() });
+        application.is_left_out = true;
+        assert!(kinds(&Counts::of(&[application], &[(start, "step")], start + HANG)).is_empty());
     }
 
     #[test]

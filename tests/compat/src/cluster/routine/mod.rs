@@ -156,16 +156,32 @@ impl Run {
             start("platformatic", Role::Consumer, "input", 0);
             start("platformatic", Role::Copier, "input", pause_ms);
         }
-        let find_idle = || {
-            let all = run.applications.all();
-            let idle = all.iter().find(|it| it.progress.len() < 2)?;
-            Some(format!("{} {:?} does not start: {:?}", idle.library, idle.role, idle.errors.last()))
-        };
-        poll(WARM_UP_MAX, || find_idle().is_none().then_some(()));
-        find_idle().map_or(Ok(()), Err)?;
+        run.warm_up()?;
         await_preferred_leaders(&run.cluster);
         run.await_progress(STALL);
         Ok(run)
+    }
+
+    /// Waits until the applications have started. On a cold Kafka, some may be fenced for good by then.
+    /// They are left out, so their errors excuse none of ours.
+    fn warm_up(&self) -> Result<(), String> {
+        let is_idle = |it: &Application| it.progress.len() < 2;
+        let find_starting = || {
+            let all = self.applications.all();
+            let is_excused = |it: &Application| self.broker == Broker::KAFKA && it.is_fenced_for_good();
+            let it = all.iter().find(|it| is_idle(it) && !is_excused(it))?;
+            Some(format!("{} {:?} does not start: {:?}", it.library, it.role, it.errors.last()))
+        };
+        poll(WARM_UP_MAX, || find_starting().is_none().then_some(()));
+        find_starting().map_or(Ok(()), Err)?;
+        for it in self.applications.all().iter_mut().filter(|it| is_idle(it)) {
+            println!(
+                "{:?}: leaving out a {} {:?} after {:?}",
+                self.broker, it.library, it.role, it.errors[0]
+            );
+            it.is_left_out = true;
+        }
+        Ok(())
     }
 
     fn step(&mut self, name: &'static str, act: impl FnOnce(&mut Self)) {
