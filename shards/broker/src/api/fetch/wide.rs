@@ -16,7 +16,7 @@ use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
 use crate::messages::timer::Timer;
 
-/// The memory for a shard's fetches in steps. One more fetch may exceed it.
+/// The memory for the entries and topics of a shard's fetches in steps. One more fetch may exceed it.
 const STEPPING_SIZE_MAX: usize = 32 << 20;
 
 /// Whether another fetch may take steps.
