@@ -142,8 +142,9 @@ impl Run {
                 start(library, Role::Copier, "input", 2 * pause_ms);
             }
         }
-        // librdkafka hangs if a group's coordinator leaves the metadata between two transactions.
-        for pause_ms in [700, 900, 1_100, 1_300, 1_500, 2_000] {
+        // librdkafka hangs if a group's coordinator leaves the metadata between two transactions. So a pause
+        // and a transaction must fit in a stop's grace period of 2 s, on Kafka too.
+        for pause_ms in [700, 800, 900, 1_100, 1_300, 1_500] {
             start("librdkafka", Role::Copier, "input", pause_ms);
         }
         // Platformatic fails a record if it has sent nothing to a stopping leader before that leaves. With
