@@ -111,7 +111,8 @@ impl Wait {
             Self::Stream(stream) => (stream.reader.unsent > 0).then_some(Awaited::Client),
             Self::Forward(_) | Self::ProducerId(_) | Self::CoordinatorTopic(_) => Some(Awaited::Controller),
             Self::Session(..) | Self::Listed(_) | Self::Alteration(..) | Self::Body(_) => None,
-            Self::Planning(_) | Self::Subscription(..) | Self::Pushed(_) | Self::ReadOnlyQueue(..) => None,
+            Self::Planning(_) | Self::Subscription(..) | Self::Pushed(_) => None,
+            Self::ReadOnlyQueue(..) | Self::SlicedQueue(..) => None,
         };
         if let Some(awaited) = awaited {
             trace.on_waited(awaited, from, deadline, now);

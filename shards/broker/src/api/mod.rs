@@ -36,6 +36,7 @@ pub mod requests;
 mod sasl;
 pub mod share;
 mod share_state;
+mod sliced_queue;
 pub mod table;
 pub mod telemetry;
 pub mod transactions;
@@ -419,6 +420,7 @@ pub fn range(key: ApiKey, kind: ListenerKind, has_unstable: bool) -> Option<(i16
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     match table::by(cx.head.key, ListenerKind::Broker) {
         Handler::Shard(start) => start(cx, body),
+        Handler::Sliced(start) => sliced_queue::start(cx, start, body),
         Handler::Node(serve) => serve(&mut cx.node_cx(), &body),
         Handler::ReadOnly(serve) => read_only::start(cx, serve, body),
         Handler::Controller => forward::start(cx, body),

@@ -181,9 +181,13 @@ pub fn start(cx: &mut Cx<'_>, serve: Serve, body: BytesMut) -> Outcome {
         return start_job(cx, body);
     }
     cx.waiting.read_only.queued.push_back(cx.request);
-    // A small frame would hold its whole receive buffer. A large one stays charged to the request memory.
-    let body = if body.len() <= COPIED_SIZE_MAX { BytesMut::from(&*body) } else { body };
-    cx.wait(Wait::ReadOnlyQueue(cx.head, body))
+    cx.wait(Wait::ReadOnlyQueue(cx.head, keep(body)))
+}
+
+/// The body for a request that waits in a queue. A small frame would hold its whole receive buffer. A large one
+/// stays charged to the request memory.
+pub(super) fn keep(body: BytesMut) -> BytesMut {
+    if body.len() <= COPIED_SIZE_MAX { BytesMut::from(&*body) } else { body }
 }
 
 /// Starts the shard's one job.

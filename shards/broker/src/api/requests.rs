@@ -395,6 +395,13 @@ impl Requests {
         self.wake(turn, request, Wake::ReadOnly(result));
     }
 
+    /// Starts the next queued request for many groups or transactional ids, if there is room.
+    pub fn continue_sliced_queue(&mut self, turn: &mut Turn<'_>) {
+        if let Some(request) = super::sliced_queue::next(turn.now.mono, turn.node, &mut self.shared.waiting) {
+            self.wake(turn, request, Wake::Due);
+        }
+    }
+
     /// A job has planned the first wide request.
     pub fn on_planned(&mut self, node: &mut Node, planned: Planned) {
         self.shared.waiting.wide.on_planned(node, planned);

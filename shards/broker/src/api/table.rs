@@ -27,6 +27,8 @@ use crate::node::ListenerKind;
 pub enum Handler {
     /// A function that runs on the connection's shard.
     Shard(fn(&mut Cx<'_>, BytesMut) -> Outcome),
+    /// Like `Shard`, for any number of groups or transactional ids. A large request may wait (`sliced_queue`).
+    Sliced(fn(&mut Cx<'_>, BytesMut) -> Outcome),
     /// A function that can run on any core.
     Node(fn(&mut NodeCx<'_>, &[u8]) -> Outcome),
     /// A function that only reads the metadata and the config. It runs inline, or in a job if it is large.
@@ -49,7 +51,7 @@ struct Row {
 
 macro_rules! table {
     ($($key:ident: $on_broker:expr, $on_controller:expr;)*) => {{
-        use Handler::{Controller, Envelope, Node, Raft, ReadOnly, Shard, Unsupported};
+        use Handler::{Controller, Envelope, Node, Raft, ReadOnly, Shard, Sliced, Unsupported};
         [$(Row { key: ApiKey::$key, on_broker: $on_broker, on_controller: $on_controller },)*]
     }};
 }
@@ -62,13 +64,13 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     ListOffsets:                           Shard(list_offsets::start),                   Unsupported;
     Metadata:                              ReadOnly(metadata::serve),                    Unsupported;
     OffsetCommit:                          Shard(checked::start),                       Unsupported;
-    OffsetFetch:                           Shard(offset_fetch::start),                  Unsupported;
+    OffsetFetch:                           Sliced(offset_fetch::start),                 Unsupported;
     FindCoordinator:                       Shard(find_coordinator::start),               Unsupported;
     JoinGroup:                             Shard(membership::join),                     Unsupported;
     Heartbeat:                             Shard(membership::heartbeat),                Unsupported;
     LeaveGroup:                            Shard(membership::leave),                    Unsupported;
     SyncGroup:                             Shard(membership::sync),                     Unsupported;
-    DescribeGroups:                        Shard(administration::describe),             Unsupported;
+    DescribeGroups:                        Sliced(administration::describe),            Unsupported;
     ListGroups:                            Shard(administration::list),                 Unsupported;
     SaslHandshake:                         Node(sasl::handshake),                        Node(sasl::handshake);
     ApiVersions:                           Node(api_versions::serve),                    Node(api_versions::serve);
@@ -95,7 +97,7 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     RenewDelegationToken:                  Shard(delegation_tokens::renew),              Controller;
     ExpireDelegationToken:                 Shard(delegation_tokens::expire),             Controller;
     DescribeDelegationToken:               Shard(delegation_tokens::describe),           Node(delegation_tokens::reject_describe);
-    DeleteGroups:                          Shard(administration::delete),               Unsupported;
+    DeleteGroups:                          Sliced(administration::delete),              Unsupported;
     ElectLeaders:                          Controller,                                   Controller;
     IncrementalAlterConfigs:               Shard(alter_configs::start),                  Controller;
     AlterPartitionReassignments:           Controller,                                   Controller;
@@ -118,11 +120,11 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     BrokerRegistration:                    Unsupported,                                       Controller;
     BrokerHeartbeat:                       Unsupported,                                       Controller;
     UnregisterBroker:                      Controller,                                   Controller;
-    DescribeTransactions:                  Shard(checked::start),                         Unsupported;
+    DescribeTransactions:                  Sliced(checked::start),                      Unsupported;
     ListTransactions:                      Shard(transactions::administration::list),    Unsupported;
     AllocateProducerIds:                   Unsupported,                                       Controller;
     ConsumerGroupHeartbeat:                Shard(membership::consumer_heartbeat),       Unsupported;
-    ConsumerGroupDescribe:                 Shard(administration::describe_consumers),   Unsupported;
+    ConsumerGroupDescribe:                 Sliced(administration::describe_consumers),  Unsupported;
     ControllerRegistration:                Unsupported,                                       Controller;
     GetTelemetrySubscriptions:             Shard(telemetry::start),                      Unsupported;
     PushTelemetry:                         Shard(telemetry::start),                      Unsupported;
@@ -130,7 +132,7 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     ListConfigResources:                   ReadOnly(list_config_resources::serve),       Unsupported;
     DescribeTopicPartitions:               ReadOnly(describe_topic_partitions::serve),   Unsupported;
     ShareGroupHeartbeat:                   Shard(share::heartbeat),                      Unsupported;
-    ShareGroupDescribe:                    Shard(share::describe),                       Unsupported;
+    ShareGroupDescribe:                    Sliced(share::describe),                     Unsupported;
     ShareFetch:                            Shard(super::share::start),                   Unsupported;
     ShareAcknowledge:                      Shard(super::share::start),                   Unsupported;
     AddRaftVoter:                          Controller,                                   Raft;
@@ -142,8 +144,8 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     DeleteShareGroupState:                 Shard(share_state::delete),                   Unsupported;
     ReadShareGroupStateSummary:            Shard(share_state::summary),                  Unsupported;
     StreamsGroupHeartbeat:                 Shard(streams::heartbeat),                    Unsupported;
-    StreamsGroupDescribe:                  Shard(streams::describe),                     Unsupported;
-    DescribeShareGroupOffsets:             Shard(share_offsets::start),                  Unsupported;
+    StreamsGroupDescribe:                  Sliced(streams::describe),                   Unsupported;
+    DescribeShareGroupOffsets:             Sliced(share_offsets::start),                Unsupported;
     AlterShareGroupOffsets:                Shard(share::alter_offsets),                  Unsupported;
     DeleteShareGroupOffsets:               Shard(share::delete_offsets),                 Unsupported;
     StreamsGroupTopologyDescriptionUpdate: Shard(streams::update_description),           Unsupported;
@@ -202,7 +204,7 @@ mod tests {
                 Handler::Raft | Handler::Envelope => panic!("{} is served by the quorum alone", info.name),
                 _ => assert!(!(info.forwarded && info.broker.is_some() && is_there), "{}", info.name),
             }
-            assert!(!matches!(row.on_controller, Handler::Shard(_)), "{}", info.name);
+            assert!(!matches!(row.on_controller, Handler::Shard(_) | Handler::Sliced(_)), "{}", info.name);
         }
     }
 }

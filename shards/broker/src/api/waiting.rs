@@ -19,6 +19,7 @@ use crate::api::groups::sliced::{self, Sliced};
 use crate::api::produce::{self, wide::Planning};
 use crate::api::read_only::{self, ReadOnlyQueue};
 use crate::api::share::{self, ShareWait};
+use crate::api::sliced_queue::{self, SlicedQueue};
 use crate::api::telemetry;
 use crate::api::transactions::{self, Spread};
 use crate::api::unknown_partitions::UnknownPartitions;
@@ -74,6 +75,8 @@ pub enum Wait {
     Body(RequestHead),
     /// The job of another read-only request; the request body is kept.
     ReadOnlyQueue(RequestHead, BytesMut),
+    /// The end of other large requests for groups or transactional ids; the request body is kept.
+    SlicedQueue(RequestHead, BytesMut),
     /// The job that computes a telemetry subscription; the request body is kept.
     Subscription(RequestHead, BytesMut),
     /// The job that decodes pushed metrics.
@@ -149,7 +152,7 @@ impl Wait {
             Self::Stream(stream) => stream.head,
             Self::Share(share) => share.head,
             Self::Forward(forward) => forward.head,
-            Self::ReadOnlyQueue(head, _) => *head,
+            Self::ReadOnlyQueue(head, _) | Self::SlicedQueue(head, _) => *head,
             Self::CoordinatorTopic(pending) => pending.head,
             Self::Session(head, _) | Self::Subscription(head, _) | Self::Alteration(head, _) => *head,
             Self::ProducerId(head) | Self::Body(head) | Self::Pushed(head) | Self::Window(head, ..) => *head,
@@ -280,6 +283,7 @@ impl Wait {
             (Self::Body(_), Wake::NewSession(built)) => fetch::new_session::on_built(cx, built),
             (Self::Body(_), Wake::CommitChecked(result)) => checked::on_checked(cx, result.map(|it| *it)),
             (Self::ReadOnlyQueue(_, body), Wake::Due) => read_only::start_job(cx, body),
+            (Self::SlicedQueue(_, body), Wake::Due) => sliced_queue::resume(cx, body),
             (Self::Subscription(_, body), Wake::Subscribed(found)) => telemetry::subscribed(cx, body, *found),
             (Self::Pushed(_), Wake::Pushed(pushed)) => telemetry::on_pushed(cx, pushed.series),
             // The event is stale.
@@ -300,6 +304,7 @@ pub struct Waiting {
     /// The budget for the cold read buffers of Fetch responses.
     pub cold: ColdMemory,
     pub read_only: ReadOnlyQueue,
+    pub(super) sliced: SlicedQueue,
     pub wide: WideRequests,
     /// The DeleteGroups requests that have outlived their connections. Some may be complete.
     pub detached: Vec<RequestRef>,
@@ -331,6 +336,7 @@ impl Waiting {
         Self {
             cold,
             read_only: ReadOnlyQueue::default(),
+            sliced: SlicedQueue::default(),
             wide: WideRequests::default(),
             detached: Vec::new(),
             has_throttled: false,

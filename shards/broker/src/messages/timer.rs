@@ -75,6 +75,8 @@ pub enum Timer {
     WideProduce(RequestRef),
     /// Continues the oldest of the other requests for thousands of partitions.
     WideRequests,
+    /// Starts the next queued request for many groups or transactional ids.
+    SlicedQueue,
     /// Requests the next of many topics that are to be created automatically.
     AutoCreate,
     /// Continues a replica fetch of thousands of partitions: applies its response, or prepares the next.

@@ -191,6 +191,7 @@ impl Partitions {
             | Timer::WideFetch(_)
             | Timer::WideProduce(_)
             | Timer::WideRequests
+            | Timer::SlicedQueue
             | Timer::AutoCreate
             | Timer::FetchResponse(_)
             | Timer::Wakeups

@@ -24,6 +24,11 @@ impl Shard {
                 requests.continue_wide(&mut turn);
                 self.finish_step(now, effects);
             }
+            Timer::SlicedQueue => {
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.continue_sliced_queue(&mut turn);
+                self.finish_step(now, effects);
+            }
             Timer::AutoCreate => self.requests.continue_auto_creation(&mut self.node, effects),
             Timer::FetchResponse(token) => {
                 let (replicas, mut turn) = self.replicas(now, effects);
@@ -121,7 +126,7 @@ pub(super) fn task_of(timer: Timer) -> Task {
             Task::Metadata
         }
         Timer::Wakeups | Timer::WideFetch(_) | Timer::WideProduce(_) | Timer::WideRequests => Task::Requests,
-        Timer::VerificationResults => Task::Requests,
+        Timer::SlicedQueue | Timer::VerificationResults => Task::Requests,
         _ => Task::Timers,
     }
 }

@@ -54,6 +54,7 @@ mod share;
 mod share_state;
 mod shortages;
 mod shutdown;
+mod sliced_queue;
 mod stale_configs;
 mod startup;
 mod strays;

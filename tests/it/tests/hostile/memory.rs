@@ -168,6 +168,20 @@ fn delayed_fetches_of_many_partitions_use_bounded_memory() {
 }
 
 #[test]
+fn bursts_of_requests_for_many_groups_use_bounded_memory() {
+    withstands("many-groups", |node| {
+        let names: Vec<u8> = (0..1000).flat_map(|number| text(&number.to_string())).collect();
+        let describe = request(ApiKey::DescribeGroups, 0, &[&int(1000), &names]);
+        let mut streams: Vec<_> = (0..800).map(|_| wire::connect(node.address())).collect();
+        streams.iter_mut().for_each(|stream| stream.write_all(&describe).expect("it is open"));
+        for stream in &mut streams {
+            assert_eq!(outcome(stream, Instant::now() + WAIT_MAX).letter(), 'a');
+        }
+        streams
+    });
+}
+
+#[test]
 fn a_fetch_does_not_wait_for_a_client_that_has_left() {
     withstands("left", |node| {
         let mut stream = wire::send(node.address(), &endless_fetch(1));
