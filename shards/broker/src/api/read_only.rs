@@ -184,8 +184,8 @@ pub fn start(cx: &mut Cx<'_>, serve: Serve, body: BytesMut) -> Outcome {
     cx.wait(Wait::ReadOnlyQueue(cx.head, keep(body)))
 }
 
-/// The body for a request that waits in a queue. A small frame would hold its whole receive buffer. A large one
-/// stays charged to the request memory.
+/// The body for a request that waits in a queue. A small frame would hold its whole receive buffer. A large
+/// one stays charged to the request memory.
 pub(super) fn keep(body: BytesMut) -> BytesMut {
     if body.len() <= COPIED_SIZE_MAX { BytesMut::from(&*body) } else { body }
 }

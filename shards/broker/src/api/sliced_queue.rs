@@ -3,8 +3,8 @@
 //! Such a request goes to its coordinators in slices, and meanwhile takes about sixty times the size of its
 //! body. In a burst, further ones wait here, before they are decoded. A small request never waits.
 //!
-//! Invariant: one `Timer::SlicedQueue` is pending while the queue has requests. It looks for room, so a request
-//! need not report its end.
+//! Invariant: one `Timer::SlicedQueue` is pending while the queue has requests. It looks for room, so a
+//! request need not report its end.
 
 use std::collections::VecDeque;
 

@@ -27,7 +27,7 @@ use crate::node::ListenerKind;
 pub enum Handler {
     /// A function that runs on the connection's shard.
     Shard(fn(&mut Cx<'_>, BytesMut) -> Outcome),
-    /// Like `Shard`, for any number of groups or transactional ids. A large request may wait (`sliced_queue`).
+    /// Like `Shard`, for many groups or transactional ids. A large request may wait (`sliced_queue`).
     Sliced(fn(&mut Cx<'_>, BytesMut) -> Outcome),
     /// A function that can run on any core.
     Node(fn(&mut NodeCx<'_>, &[u8]) -> Outcome),

@@ -74,8 +74,8 @@ impl Application {
         }
     }
 
-    /// A new producer of Platformatic sends producer id 0 instead of -1 in InitProducerId. So after any failure,
-    /// a copier cannot take over its own transactional id.
+    /// A new producer of Platformatic sends producer id 0 instead of -1 in InitProducerId. So after any
+    /// failure, a copier cannot take over its own transactional id.
     pub fn is_fenced_for_good(&self) -> bool {
         self.library == "platformatic" && self.errors.last().is_some_and(|it| it.kind == "PRODUCER_FENCED")
     }
