@@ -1,7 +1,8 @@
-//! Limits how many large requests for groups or transactional ids a shard has in progress.
+//! Limits how many requests for many groups or transactional ids a shard has in progress.
 //!
-//! Such a request goes to its coordinators in slices, and meanwhile takes about sixty times the size of its
-//! body. In a burst, further ones wait here, before they are decoded. A small request never waits.
+//! Such a request goes to its coordinators in slices, and meanwhile takes about 400 bytes for each entry. In
+//! a burst, further ones wait here, before they are decoded. A request of one slice never waits, so neither
+//! does a consumer's OffsetFetch.
 //!
 //! Invariant: one `Timer::SlicedQueue` is pending while the queue has requests. It looks for room, so a
 //! request need not report its end.
@@ -9,19 +10,19 @@
 use std::collections::VecDeque;
 
 use bytes::BytesMut;
-use protocol::Mono;
+use protocol::wire::Reader;
+use protocol::{ApiKey, Mono};
 
 use super::table::{self, Handler};
 use super::waiting::{Wait, Waiting};
 use super::{Cx, Outcome, read_only};
 use crate::messages::ids::RequestRef;
+use crate::messages::request_head::RequestHead;
 use crate::messages::timer::Timer;
 use crate::node::{ListenerKind, Node};
 
-/// The largest body of a small request, for each of `Slices::inline_entries_count`. By default that is 1 KB.
-const SMALL_SIZE_PER_ENTRY: usize = 2;
-/// The bodies of the requests in progress, in the same unit. By default that is 256 KB.
-const STARTED_SIZE_PER_ENTRY: usize = 512;
+/// The entries of the requests in progress, in multiples of `Slices::inline_entries_count`: 40,000.
+const STARTED_ENTRIES_FACTOR: usize = 80;
 /// So many requests may be in progress whatever their size, or one huge request would hold back all others.
 const STARTED_COUNT_MIN: usize = 4;
 /// How long a request counts. A coordinator that does not respond must not hold back the requests for others.
@@ -32,20 +33,21 @@ const POLL_MS: i64 = 1;
 pub struct SlicedQueue {
     /// Some may be complete.
     started: Vec<Started>,
-    started_size: usize,
+    /// The sum over `started`.
+    entries_count: usize,
     /// Some may have lost their connections.
     queued: VecDeque<RequestRef>,
 }
 
 struct Started {
     request: RequestRef,
-    size: usize,
+    entries_count: usize,
     counts_until: Mono,
 }
 
 /// Starts a request that has arrived, or queues it.
 pub fn start(cx: &mut Cx<'_>, handler: fn(&mut Cx<'_>, BytesMut) -> Outcome, body: BytesMut) -> Outcome {
-    if body.len() <= cx.node.identity.slices.inline_entries_count * SMALL_SIZE_PER_ENTRY {
+    if entries_count(cx.head, &body) <= cx.node.identity.slices.step_count {
         return handler(cx, body);
     }
     if cx.waiting.sliced.queued.is_empty() {
@@ -58,15 +60,16 @@ pub fn start(cx: &mut Cx<'_>, handler: fn(&mut Cx<'_>, BytesMut) -> Outcome, bod
     cx.wait(Wait::SlicedQueue(cx.head, read_only::keep(body)))
 }
 
-/// Starts a large request for which there is room.
+/// Starts a request of several slices, for which there is room.
 pub fn resume(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Handler::Sliced(handler) = table::by(cx.head.key, ListenerKind::Broker) else {
         return Outcome::NO_RESULT;
     };
     let queue = &mut cx.waiting.sliced;
     let counts_until = cx.now.mono.after_ms(COUNTED_MS);
-    queue.started.push(Started { request: cx.request, size: body.len(), counts_until });
-    queue.started_size += body.len();
+    let entries_count = entries_count(cx.head, &body);
+    queue.started.push(Started { request: cx.request, entries_count, counts_until });
+    queue.entries_count += entries_count;
     handler(cx, body)
 }
 
@@ -83,13 +86,22 @@ pub fn next(now: Mono, node: &mut Node, waiting: &mut Waiting) -> Option<Request
     request
 }
 
+/// The groups or transactional ids, with whose list each of these requests begins. 0 if it is malformed.
+fn entries_count(head: RequestHead, body: &[u8]) -> usize {
+    if head.key == ApiKey::OffsetFetch && head.version < 8 {
+        return 1;
+    }
+    let is_flexible = protocol::api::flexible(head.key, head.version);
+    Reader::new(body).count_opt(is_flexible).ok().flatten().unwrap_or(0)
+}
+
 fn has_room(now: Mono, node: &Node, waiting: &mut Waiting) -> bool {
-    let size_max = node.identity.slices.inline_entries_count * STARTED_SIZE_PER_ENTRY;
-    if waiting.sliced.started_size > size_max {
+    let count_max = node.identity.slices.inline_entries_count * STARTED_ENTRIES_FACTOR;
+    if waiting.sliced.entries_count > count_max {
         let mut started = std::mem::take(&mut waiting.sliced.started);
         started.retain(|it| now < it.counts_until && waiting.has(it.request));
-        waiting.sliced.started_size = started.iter().map(|it| it.size).sum();
+        waiting.sliced.entries_count = started.iter().map(|it| it.entries_count).sum();
         waiting.sliced.started = started;
     }
-    waiting.sliced.started_size <= size_max || waiting.sliced.started.len() < STARTED_COUNT_MIN
+    waiting.sliced.entries_count <= count_max || waiting.sliced.started.len() < STARTED_COUNT_MIN
 }

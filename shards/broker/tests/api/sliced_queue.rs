@@ -4,16 +4,17 @@ use std::borrow::Cow;
 
 use protocol::client::describe_groups::{DescribeGroupsRequest, DescribeGroupsResponse};
 use protocol::client::describe_transactions::DescribeTransactionsRequest;
+use protocol::client::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic};
 use sim::rig::Rig;
 use sim::rig::clients::Sent;
 use sim::rig::groups::OFFSETS;
 
 /// A request for so many groups is small, and never waits.
-const SMALL_COUNT: usize = 50;
+const SMALL_COUNT: usize = 32;
 /// This one may wait, but needs no job.
 const MEDIUM_COUNT: usize = 200;
 /// A job decodes this one. Six of them leave no room.
-const LARGE_COUNT: usize = 5_000;
+const LARGE_COUNT: usize = 8_000;
 
 fn names(count: usize) -> Vec<Cow<'static, str>> {
     (0..count).map(|number| format!("{number:08}").into()).collect()
@@ -57,6 +58,23 @@ fn a_burst_holds_back_no_small_request_and_is_answered_in_full() {
     assert_eq!(described_count(&mut rig, medium), Some(MEDIUM_COUNT));
     for sent in burst {
         assert_eq!(described_count(&mut rig, sent), Some(LARGE_COUNT));
+    }
+}
+
+#[test]
+fn a_burst_does_not_hold_back_the_offset_fetch_of_a_consumer() {
+    let mut rig = without_jobs();
+    for _ in 0..10 {
+        describe(&mut rig, LARGE_COUNT);
+    }
+    let topics = vec![OffsetFetchRequestTopic { name: "t".into(), partition_indexes: (0..300).collect() }];
+    let old =
+        OffsetFetchRequest { group_id: "b".repeat(100).into(), topics: Some(topics), ..Default::default() };
+    let groups = vec![OffsetFetchRequestGroup { group_id: "b".repeat(2_000).into(), ..Default::default() }];
+    for (version, request) in [(7, old), (9, OffsetFetchRequest { groups, ..Default::default() })] {
+        let sent = rig.send(version, &request);
+        rig.pass(10);
+        assert!(rig.take_response(sent).is_some(), "version {version}");
     }
 }
 
