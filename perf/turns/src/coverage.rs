@@ -173,6 +173,7 @@ subjects! {
     Timer::WideFetch(_) => Scenario("fetch_of_all_partitions"),
     Timer::WideProduce(_) => Scenario("produce_to_all_partitions"),
     Timer::WideRequests => Scenario("end_offsets_of_all_partitions"),
+    Timer::SlicedQueue => BoundedBy("the start of one request, after a look at those in progress"),
     Timer::AutoCreate => Scenario("unknown_topics_are_created_automatically"),
     Timer::FetchResponse(_) => Scenario("leader_sends_records_of_all_partitions"),
     Timer::Wakeups => Scenario("record_wakes_all_consumers"),
