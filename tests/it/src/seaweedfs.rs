@@ -64,9 +64,11 @@ impl SeaweedFs {
             .stderr(log);
         let server = Self { _process: Process::start(&mut command), ports, _folder: folder };
         eventually("SeaweedFS listens", || TcpStream::connect(("127.0.0.1", server.port())).ok());
-        eventually("the bucket is created", || {
-            create_bucket(ports[1]).ok().filter(|it| it.contains(" 201 "))
-        });
+        // A bucket is a folder of the filer.
+        call_filer(ports[1], "POST /buckets/bucket/", "");
+        // The first upload allocates volumes. If a client gave up on it, its object would appear late.
+        call_filer(ports[1], "PUT /buckets/bucket/first", &"x".repeat(10_000));
+        call_filer(ports[1], "DELETE /buckets/bucket/first", "");
         Some(server)
     }
 
@@ -76,10 +78,14 @@ impl SeaweedFs {
     }
 }
 
-/// A bucket is a folder of the filer.
-fn create_bucket(filer_port: u16) -> std::io::Result<String> {
-    let request = "POST /buckets/bucket/ HTTP/1.0\r\nContent-Length: 0\r\n\r\n";
-    Ok(crate::http::send(([127, 0, 0, 1], filer_port).into(), request, Duration::from_secs(30))?.head)
+/// Repeats a request until it succeeds.
+fn call_filer(port: u16, method_and_path: &str, body: &str) {
+    let request = format!("{method_and_path} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+    eventually(&format!("SeaweedFS accepts {method_and_path}"), || {
+        let response =
+            crate::http::send(([127, 0, 0, 1], port).into(), &request, Duration::from_mins(1)).ok()?;
+        [" 201 ", " 204 "].iter().any(|status| response.head.contains(status)).then_some(())
+    });
 }
 
 impl Drop for SeaweedFs {
