@@ -32,7 +32,12 @@ listener.security.protocol.map=PLAINTEXT:PLAINTEXT,EXTERNAL:SASL_PLAINTEXT,CONTR
 ";
 /// The tests expect ACLs to deny the anonymous user, so nodes authenticate as a super user. 0113 and 0118
 /// rely on Kafka's default delay, in which two consumers join the first generation.
+///
+/// 0091 and 0113 wait for multiples of 5 s, the default interval of heartbeats, and then end their consumers
+/// one by one. They fail if a heartbeat assigns partitions at that moment, on Kafka too.
 const LIBRDKAFKA: &str = "group.initial.rebalance.delay.ms=3000
+group.consumer.min.heartbeat.interval.ms=4700
+group.consumer.heartbeat.interval.ms=4700
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector
 allow.everyone.if.no.acl.found=true
