@@ -1,4 +1,4 @@
-//! The cluster under a client's suite, with the settings that the client's own CI gives Kafka.
+//! The cluster under a client's suite, with settings based on those that the client's own CI gives Kafka.
 //!
 //! Each node has a second client listener, EXTERNAL: with SASL, or for sarama behind Toxiproxy.
 
