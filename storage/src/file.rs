@@ -13,9 +13,9 @@ use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
-use protocol::Timestamp;
+use protocol::{Offset, Timestamp};
 
 /// One open file. Positions are absolute; there is no cursor.
 pub trait File: Send + Sync {
@@ -230,28 +230,61 @@ pub struct FileHandle {
     is_new: bool,
     /// Set when the log has deleted the file, so that later opens fail.
     gone: AtomicBool,
+    /// Set before `gone`, if the file is part of an [`EarlyDeletion`].
+    deletion: OnceLock<Weak<EarlyDeletion>>,
+}
+
+/// A deletion of segments, some of which were not finished.
+///
+/// Their syncs are skipped, so a power loss could bring them back torn, in front of records that were synced
+/// later. The first job that skips one therefore renames the files itself. The log owns the deletion until it
+/// is complete, so a job that is retried after that renames nothing.
+#[derive(Debug)]
+pub struct EarlyDeletion {
+    /// Bases of the segments, oldest first.
+    pub bases: Vec<Offset>,
+    is_durable: AtomicBool,
+}
+
+impl EarlyDeletion {
+    #[must_use]
+    pub fn new(bases: Vec<Offset>) -> Self {
+        Self { bases, is_durable: AtomicBool::new(false) }
+    }
+
+    /// Whether the files are renamed, and their directory is synced.
+    #[must_use]
+    pub fn is_durable(&self) -> bool {
+        self.is_durable.load(Ordering::Acquire)
+    }
+
+    pub fn set_durable(&self) {
+        self.is_durable.store(true, Ordering::Release);
+    }
 }
 
 impl FileHandle {
+    fn with(path: PathBuf, slot: OnceLock<Box<dyn File>>, is_new: bool) -> FileRef {
+        Arc::new(Self { path, slot, is_new, gone: AtomicBool::new(false), deletion: OnceLock::new() })
+    }
+
     /// A handle that creates the file on first use if it is missing.
     #[must_use]
     pub fn new(path: PathBuf) -> FileRef {
-        Arc::new(Self { path, slot: OnceLock::new(), is_new: true, gone: AtomicBool::new(false) })
+        Self::with(path, OnceLock::new(), true)
     }
 
     /// A handle that never creates its file, so a deleted file cannot reappear empty. Opening it also avoids
     /// the directory lock, on which a shard would wait for threads that create files.
     #[must_use]
     pub fn existing(path: PathBuf) -> FileRef {
-        Arc::new(Self { path, slot: OnceLock::new(), is_new: false, gone: AtomicBool::new(false) })
+        Self::with(path, OnceLock::new(), false)
     }
 
     /// A handle around a file that is already open.
     #[must_use]
     pub fn opened(path: PathBuf, file: Box<dyn File>) -> FileRef {
-        let slot = OnceLock::new();
-        let _ = slot.set(file);
-        Arc::new(Self { path, slot, is_new: false, gone: AtomicBool::new(false) })
+        Self::with(path, OnceLock::from(file), false)
     }
 
     #[must_use]
@@ -291,6 +324,18 @@ impl FileHandle {
     /// Marks the file as deleted, so that an open never recreates it.
     pub fn set_gone(&self) {
         self.gone.store(true, Ordering::Release);
+    }
+
+    /// Like [`Self::set_gone`], and leaves `deletion` to the job that skips this file's sync.
+    pub fn set_gone_early(&self, deletion: &Arc<EarlyDeletion>) {
+        self.deletion.get_or_init(|| Arc::downgrade(deletion));
+        self.set_gone();
+    }
+
+    /// The deletion that must be made durable in place of this file's sync.
+    #[must_use]
+    pub fn early_deletion(&self) -> Option<Arc<EarlyDeletion>> {
+        self.deletion.get()?.upgrade().filter(|it| !it.is_durable())
     }
 }
 

@@ -10,7 +10,7 @@ use protocol::Offset;
 
 use super::unsynced::never_retried;
 use super::walk::{Step, Walk};
-use crate::file::{Disk, File, OpenMode, ReserveUse, with_suffix};
+use crate::file::{Disk, File, FileHandle, OpenMode, ReserveUse, with_suffix};
 use crate::log::{Hole, Rollback};
 use crate::lookup::{Lookup, Outcome};
 use crate::names;
@@ -22,8 +22,11 @@ const DIR_GROWTH_BYTES: u64 = 64 << 10;
 
 /// Finishes a segment.
 pub fn finish(disk: &dyn Disk, work: &Finish) -> io::Result<()> {
-    if work.complete || work.log.is_gone() {
+    if work.complete {
         return Ok(());
+    }
+    if work.log.is_gone() {
+        return maybe_delete_early(disk, &work.log);
     }
     let txnindex = &work.sidecars.txnindex;
     if work.is_shortened {
@@ -162,14 +165,25 @@ pub(super) fn open_with_reserve(disk: &dyn Disk, path: &Path, mode: OpenMode) ->
 /// Makes written records durable.
 pub fn sync(disk: &dyn Disk, plan: &SyncPlan) -> io::Result<()> {
     for file in &plan.files {
-        if !file.is_gone() {
+        if file.is_gone() {
+            maybe_delete_early(disk, file)?;
+        } else {
             file.get(disk)?.sync_data()?;
         }
     }
     plan.dir.as_deref().map_or(Ok(()), |dir| disk.sync_dir(dir))
 }
 
-/// Renames the files of deleted segments, oldest first, so that a crash leaves no gap.
+/// Takes the place of the sync of a file that is gone: see [`EarlyDeletion`](crate::file::EarlyDeletion).
+fn maybe_delete_early(disk: &dyn Disk, file: &FileHandle) -> io::Result<()> {
+    let Some(deletion) = file.early_deletion() else { return Ok(()) };
+    let dir = file.path().parent().expect("a segment is in a directory");
+    rename_segments(disk, dir, &deletion.bases)?;
+    deletion.set_durable();
+    Ok(())
+}
+
+/// Renames the files of deleted segments, after creating the new segment if none is left.
 pub fn rename_deleted(disk: &dyn Disk, work: &DeleteSegments) -> io::Result<()> {
     if let Some((log, snapshot)) = &work.begin {
         match open_with_reserve(disk, log, OpenMode::Create) {
@@ -183,11 +197,16 @@ pub fn rename_deleted(disk: &dyn Disk, work: &DeleteSegments) -> io::Result<()> 
         write_snapshot_unless_full(disk, &snapshot.encode())?;
         disk.sync_dir(&work.dir)?;
     }
-    for path in segment_files(&work.dir, &work.bases) {
+    rename_segments(disk, &work.dir, &work.bases)
+}
+
+/// Renames the oldest first, so that a crash leaves no gap.
+fn rename_segments(disk: &dyn Disk, dir: &Path, bases: &[Offset]) -> io::Result<()> {
+    for path in segment_files(dir, bases) {
         let to = with_suffix(&path, names::DELETED);
         ignore_missing(rename_with_reserve(disk, &path, &to))?;
     }
-    disk.sync_dir(&work.dir)
+    disk.sync_dir(dir)
 }
 
 /// Removes deleted segments at once, because the file system may have no inode for the new segment. The last

@@ -27,12 +27,13 @@ mod tiered;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use protocol::{LeaderEpoch, Now, Offset, ProducerId, Rng, Timestamp};
 
 use crate::config::LogConfig;
 use crate::epochs::Epochs;
-use crate::file::FileRef;
+use crate::file::{EarlyDeletion, FileRef};
 use crate::lookup::BatchLocation;
 use crate::producers::Producers;
 use crate::producers::table::ProducerTable;
@@ -169,6 +170,8 @@ pub struct Log {
     snapshot_at: Offset,
     /// Deleted segments whose files may not have been renamed yet.
     pending_deletes: BTreeSet<Offset>,
+    /// The latest of the pending deletions that includes an unfinished segment.
+    early_deletion: Option<Arc<EarlyDeletion>>,
     /// Producer snapshots of planned rolls, by the new segment's base.
     snapshots: VecDeque<(Offset, ProducerTable)>,
     epochs: Epochs,
@@ -236,6 +239,7 @@ impl Log {
             producers,
             snapshot_at,
             pending_deletes: BTreeSet::new(),
+            early_deletion: None,
             snapshots: VecDeque::new(),
             epochs,
             epochs_enqueued,

@@ -135,6 +135,10 @@ impl Log {
             segment.index.shrink_to_fit();
             segment.timeindex.shrink_to_fit();
         }
+        // The segments that were deleted with this one may be neither synced nor renamed yet.
+        if finish.log.is_gone() && self.early_deletion.as_ref().is_some_and(|it| !it.is_durable()) {
+            return;
+        }
         let next = self.segments.iter().find(|segment| segment.stage != Stage::Finished);
         let durable = next.map_or(self.end, |next| next.base.min(self.end));
         self.synced_end = self.synced_end.max(durable);

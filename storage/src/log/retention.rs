@@ -6,10 +6,12 @@
 //! segments that have a finished copy, and leaves the log start where it is.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use protocol::{Now, Offset, Timestamp};
 
 use super::{Hole, Loaded, Log};
+use crate::file::EarlyDeletion;
 use crate::names;
 use crate::remote::RemoteLog;
 use crate::remote::retention::LOOKAHEAD_COUNT;
@@ -154,6 +156,7 @@ impl Log {
         let bases: Vec<Offset> = self.segments.iter().map(|segment| segment.base).collect();
         self.segments.iter().for_each(Segment::set_gone);
         self.work.retain(|work| matches!(work, Work::Delete(_)));
+        self.early_deletion = None;
         self.enqueue_delete(bases, None);
         self.segments.clear();
         self.copies += 1;
@@ -268,6 +271,11 @@ impl Log {
             let snapshot = self.snapshot_write(self.end, self.producers.table().clone());
             (names::segment_path(&self.dir, self.end, names::LOG), snapshot)
         });
+        // If no record is left, every later sync is queued behind the deletion.
+        let is_early = begin.is_none() && self.segments.range(..count).any(|it| it.stage != Stage::Finished);
+        if is_early {
+            self.begin_early_deletion(count);
+        }
         let bases: Vec<Offset> = self
             .segments
             .drain(..count)
@@ -278,7 +286,7 @@ impl Log {
             .collect();
         let first = self.segments.front().expect("the active segment was rolled before its deletion").base;
         self.work.retain(|work| match work {
-            Work::Finish(finish) => finish.segment >= first,
+            Work::Finish(finish) => finish.segment >= first || is_early,
             Work::Sidecars(write) => write.segment >= first,
             Work::Epochs { .. } | Work::Delete(_) => true,
         });
@@ -293,6 +301,18 @@ impl Log {
         self.cached_locations.retain(|location| location.segment.base >= first);
         self.cleared_holes.retain(|(file, _)| file.base >= first);
         count
+    }
+
+    /// Lets no later record count as synced before the deletion of the oldest `count` segments is durable.
+    fn begin_early_deletion(&mut self, count: usize) {
+        let segments = self.segments.range(..count);
+        let bases = self.pending_deletes.iter().copied().chain(segments.clone().map(|it| it.base));
+        let deletion = Arc::new(EarlyDeletion::new(bases.collect()));
+        segments.for_each(|it| it.log.set_gone_early(&deletion));
+        // The previous deletion ends only now, so a job that runs meanwhile finds one of the two.
+        self.early_deletion = Some(deletion);
+        // A sync that includes the directory is queued behind the log's other jobs.
+        self.files_new = true;
     }
 
     /// Whether a transaction is open at the base of the segment at index `at`, and the snapshot there is not
@@ -320,6 +340,7 @@ impl Log {
         for base in &segments.bases {
             self.pending_deletes.remove(base);
         }
+        self.early_deletion.take_if(|it| it.bases.last() <= segments.bases.last());
     }
 
     /// Each deletion repeats the earlier ones that may have failed, so a newer segment is never renamed

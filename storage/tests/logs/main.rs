@@ -17,6 +17,7 @@ mod recovery;
 mod remote;
 mod repair;
 mod resend;
+mod retention;
 mod rollback;
 mod script;
 #[path = "../support/mod.rs"]

@@ -7,9 +7,10 @@ use sim::{seeds, world};
 const COUNT: u64 = 8;
 /// Further seeds that once found bugs: a gap after a failed deletion, metadata and partition data lost by a
 /// failed sync, a timestamp lookup that stopped at a hole, a move during shutdown, errors in the model, a
-/// rollback beside retention, a power loss that a start on a full disk forgot, and a future replica that
-/// outlived its topic. Their meaning changes with the simulator, but they are cheap to keep.
-const FOUND: [u64; 14] = [
+/// rollback beside retention, a power loss that a start on a full disk forgot, a future replica that outlived
+/// its topic, and a gap among deleted segments that a power loss brought back. Their meaning changes with the
+/// simulator, but they are cheap to keep.
+const FOUND: [u64; 15] = [
     232,
     360,
     729,
@@ -24,6 +25,7 @@ const FOUND: [u64; 14] = [
     280_302_082_670_427,
     171_099_375_225_632,
     171_099_375_225_929,
+    50_999_917_832_318,
 ];
 
 #[test]
