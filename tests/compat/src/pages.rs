@@ -39,7 +39,12 @@ const SYSTEM_TESTS: [&str; 3] = [
 ];
 const CLIENTS: [[&str; 3]; 3] = [
     ["franz-go", "franz-go, three nodes", "The tests of 1.22.6's `pkg/kgo` that use a broker."],
-    ["librdkafka", "librdkafka, three nodes", "The broker tests of 2.12.1, with both group protocols."],
+    [
+        "librdkafka",
+        "librdkafka, three nodes",
+        "The broker tests of 2.12.1, with both group protocols. \
+         `group.consumer.heartbeat.interval.ms` is 4700, which makes a race of 0091 and 0113 rarer.",
+    ],
     ["sarama", "sarama, five nodes", "The functional tests of 1.63.0, behind Toxiproxy."],
 ];
 

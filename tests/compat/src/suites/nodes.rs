@@ -33,8 +33,9 @@ listener.security.protocol.map=PLAINTEXT:PLAINTEXT,EXTERNAL:SASL_PLAINTEXT,CONTR
 /// The tests expect ACLs to deny the anonymous user, so nodes authenticate as a super user. 0113 and 0118
 /// rely on Kafka's default delay, in which two consumers join the first generation.
 ///
-/// 0091 and 0113 wait for multiples of 5 s, the default interval of heartbeats, and then end their consumers
-/// one by one. They fail if a heartbeat assigns partitions at that moment, on Kafka too.
+/// 0091 and 0113 wait for multiples of 5 s, the default heartbeat interval, and then close or destroy their
+/// consumers one by one. They fail if a heartbeat assigns partitions at that moment, on Kafka too. Another
+/// interval only makes that rarer.
 const LIBRDKAFKA: &str = "group.initial.rebalance.delay.ms=3000
 group.consumer.min.heartbeat.interval.ms=4700
 group.consumer.heartbeat.interval.ms=4700
