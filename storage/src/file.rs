@@ -237,8 +237,8 @@ pub struct FileHandle {
 /// A deletion of segments, some of which were not finished.
 ///
 /// Their syncs are skipped, so a power loss could bring them back torn, in front of records that were synced
-/// later. The first job that skips one therefore renames the files itself. The log owns the deletion until it
-/// is complete, so a job that is retried after that renames nothing.
+/// later. The first job that skips such a sync therefore renames the files itself. The log owns the deletion
+/// until it is complete, so a job that is retried after that renames nothing.
 #[derive(Debug)]
 pub struct EarlyDeletion {
     /// Bases of the segments, oldest first.

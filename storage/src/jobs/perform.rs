@@ -162,16 +162,19 @@ pub(super) fn open_with_reserve(disk: &dyn Disk, path: &Path, mode: OpenMode) ->
     Ok(opened.into_inner().expect("the open has succeeded"))
 }
 
-/// Makes written records durable.
+/// Makes written records durable, except those of deleted segments: see [`delete_unsynced`].
 pub fn sync(disk: &dyn Disk, plan: &SyncPlan) -> io::Result<()> {
     for file in &plan.files {
-        if file.is_gone() {
-            maybe_delete_early(disk, file)?;
-        } else {
+        if !file.is_gone() {
             file.get(disk)?.sync_data()?;
         }
     }
     plan.dir.as_deref().map_or(Ok(()), |dir| disk.sync_dir(dir))
+}
+
+/// Follows [`sync`], for the files that it has skipped. Unlike a sync, this may be retried after a failure.
+pub fn delete_unsynced(disk: &dyn Disk, plan: &SyncPlan) -> io::Result<()> {
+    plan.files.iter().try_for_each(|file| maybe_delete_early(disk, file))
 }
 
 /// Takes the place of the sync of a file that is gone: see [`EarlyDeletion`](crate::file::EarlyDeletion).

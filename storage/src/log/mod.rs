@@ -170,8 +170,8 @@ pub struct Log {
     snapshot_at: Offset,
     /// Deleted segments whose files may not have been renamed yet.
     pending_deletes: BTreeSet<Offset>,
-    /// The latest of the pending deletions that includes an unfinished segment.
-    early_deletion: Option<Arc<EarlyDeletion>>,
+    /// The pending deletions that include an unfinished segment, and leave records.
+    early_deletions: Vec<Arc<EarlyDeletion>>,
     /// Producer snapshots of planned rolls, by the new segment's base.
     snapshots: VecDeque<(Offset, ProducerTable)>,
     epochs: Epochs,
@@ -239,7 +239,7 @@ impl Log {
             producers,
             snapshot_at,
             pending_deletes: BTreeSet::new(),
-            early_deletion: None,
+            early_deletions: Vec::new(),
             snapshots: VecDeque::new(),
             epochs,
             epochs_enqueued,

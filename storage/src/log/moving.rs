@@ -65,7 +65,7 @@ impl Log {
             segment.move_to(&dir, self.copies);
         }
         self.dir = dir;
-        self.early_deletion = None;
+        self.early_deletions.clear();
         let mut work = std::mem::take(&mut self.work);
         work.iter_mut().for_each(|work| self.redirect(work));
         self.work = work;

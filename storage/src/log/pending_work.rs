@@ -135,8 +135,13 @@ impl Log {
             segment.index.shrink_to_fit();
             segment.timeindex.shrink_to_fit();
         }
-        // The segments that were deleted with this one may be neither synced nor renamed yet.
-        if finish.log.is_gone() && self.early_deletion.as_ref().is_some_and(|it| !it.is_durable()) {
+        self.maybe_advance_synced_end();
+    }
+
+    /// Advances the synced offset to the first unfinished segment, unless a power loss could still bring back
+    /// deleted segments that were not synced.
+    pub(super) fn maybe_advance_synced_end(&mut self) {
+        if self.has_pending_deletions() && self.synced_end < self.segments[0].base {
             return;
         }
         let next = self.segments.iter().find(|segment| segment.stage != Stage::Finished);

@@ -156,7 +156,7 @@ impl Log {
         let bases: Vec<Offset> = self.segments.iter().map(|segment| segment.base).collect();
         self.segments.iter().for_each(Segment::set_gone);
         self.work.retain(|work| matches!(work, Work::Delete(_)));
-        self.early_deletion = None;
+        self.early_deletions.clear();
         self.enqueue_delete(bases, None);
         self.segments.clear();
         self.copies += 1;
@@ -271,7 +271,7 @@ impl Log {
             let snapshot = self.snapshot_write(self.end, self.producers.table().clone());
             (names::segment_path(&self.dir, self.end, names::LOG), snapshot)
         });
-        // If no record is left, every later sync is queued behind the deletion.
+        // If no record is left, the syncs of later records are all queued after the deletion.
         let is_early = begin.is_none() && self.segments.range(..count).any(|it| it.stage != Stage::Finished);
         if is_early {
             self.begin_early_deletion(count);
@@ -303,15 +303,14 @@ impl Log {
         count
     }
 
-    /// Lets no later record count as synced before the deletion of the oldest `count` segments is durable.
+    /// Makes the deletion of the oldest `count` segments precede the syncs of later records.
     fn begin_early_deletion(&mut self, count: usize) {
         let segments = self.segments.range(..count);
         let bases = self.pending_deletes.iter().copied().chain(segments.clone().map(|it| it.base));
         let deletion = Arc::new(EarlyDeletion::new(bases.collect()));
         segments.for_each(|it| it.log.set_gone_early(&deletion));
-        // The previous deletion ends only now, so a job that runs meanwhile finds one of the two.
-        self.early_deletion = Some(deletion);
-        // A sync that includes the directory is queued behind the log's other jobs.
+        self.early_deletions.push(deletion);
+        // The next sync lists none of these files. With the directory, it is queued after the deletion.
         self.files_new = true;
     }
 
@@ -340,7 +339,8 @@ impl Log {
         for base in &segments.bases {
             self.pending_deletes.remove(base);
         }
-        self.early_deletion.take_if(|it| it.bases.last() <= segments.bases.last());
+        self.early_deletions.retain(|it| it.bases.last() > segments.bases.last());
+        self.maybe_advance_synced_end();
     }
 
     /// Each deletion repeats the earlier ones that may have failed, so a newer segment is never renamed

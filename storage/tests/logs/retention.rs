@@ -92,7 +92,7 @@ fn a_power_loss_between_any_two_jobs_leaves_no_gap_and_loses_no_synced_record() 
 }
 
 #[test]
-fn a_segment_that_was_finished_just_before_its_deletion_does_not_vouch_for_the_next() {
+fn a_deleted_segment_that_was_finished_does_not_advance_the_recovery_point_past_the_next() {
     let disk = MemDisk::default();
     let mut log = unsynced(&disk, &config());
     let Some(Work::Finish(finish)) = log.next_work() else { panic!("a rolled segment is finished") };
@@ -103,19 +103,42 @@ fn a_segment_that_was_finished_just_before_its_deletion_does_not_vouch_for_the_n
 }
 
 #[test]
-fn a_sync_that_was_queued_before_the_deletion_keeps_its_records() {
-    for seed in 0..40 {
+fn the_recovery_point_waits_for_a_deletion_that_fails_or_leaves_no_record() {
+    for (retention_bytes, synced_end) in [(retention_bytes(), END - 1), (0, END)] {
+        let disk = MemDisk::default();
+        let mut log = unsynced(&disk, &LogConfig { retention_bytes, ..config() });
+        let finishes = take_work(&mut log);
+        log.delete_old_segments(now(AT_MS));
+        // If records are left, the jobs of the deleted segments have failed and wait for their retry.
+        let failed_count = if retention_bytes > 0 { KEPT_FROM as usize } else { 0 };
+        finishes.iter().skip(failed_count).for_each(|work| run(&mut log, &disk, work));
+        assert_eq!(log.recovery_point(), Offset::ZERO);
+        take_work(&mut log).iter().for_each(|work| run(&mut log, &disk, work));
+        assert_eq!(log.recovery_point(), Offset(synced_end));
+    }
+}
+
+#[test]
+fn a_sync_that_was_queued_before_one_or_two_deletions_keeps_its_records() {
+    for (later_count, seed) in [0, 3].into_iter().flat_map(|count| (0..40).map(move |seed| (count, seed))) {
         let disk = MemDisk::default();
         let mut log = unsynced(&disk, &config());
         let plan = log.sync_plan().unwrap();
         delete(&mut log);
+        for _ in 0..later_count {
+            assert!(log.roll(now(AT_MS)));
+            append(&mut log, &disk, AT_MS, &mut record()).unwrap();
+            log.on_high_watermark(log.end());
+            assert_eq!(log.delete_old_segments(now(AT_MS)).by_size, 1);
+        }
         perform::sync(&disk, &plan).unwrap();
+        perform::delete_unsynced(&disk, &plan).unwrap();
         log.synced(plan.upto, now(AT_MS));
         assert_survives_power_loss(&log, &disk, seed);
     }
 }
 
-/// A shard queues a plan with a directory behind the log's other jobs, and syncs a single file at once.
+/// A shard queues a plan with a directory after the log's other jobs, and syncs a single file at once.
 #[test]
 fn a_sync_that_is_planned_after_the_deletion_includes_the_directory() {
     let disk = MemDisk::default();

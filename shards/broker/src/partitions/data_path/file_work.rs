@@ -68,7 +68,7 @@ pub fn sync(cx: &mut Cx<'_>, table: &mut Table, key: PartitionKey, plan: SyncPla
     cx.effects.dir_job(queue, table.dir_of_log(key), move |disk| {
         let result = match perform::sync(disk, &plan) {
             Err(error) if error.kind() == ErrorKind::NotFound => Err(IoFailure::NotFound),
-            synced => sync_result(synced),
+            synced => sync_result(synced).and_then(|()| io_result(perform::delete_unsynced(disk, &plan))),
         };
         JobResult::FileWork(token, result)
     });
@@ -152,6 +152,9 @@ pub fn on_completed(cx: &mut Cx<'_>, table: &mut Table, key: PartitionKey, work:
         (Work::Sidecars(_), Err(_)) => partition.log.on_sidecars_failed(),
         (Work::Delete(segments), Ok(())) => {
             partition.log.deleted(&segments);
+            // The synced offset may have waited for this deletion.
+            partition.advance(&mut table.responses);
+            partition.fire(&mut table.fired);
             table
                 .notices
                 .push(Notice::Renamed { delay_ms: segments.delay_ms, removal: Removal::Segments(segments) });
