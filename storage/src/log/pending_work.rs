@@ -202,7 +202,10 @@ impl Log {
 
     /// Everything below `upto` is durable.
     pub fn synced(&mut self, upto: Offset, now: Now) {
-        self.synced_end = self.synced_end.max(upto.min(self.end));
+        // A sync of deleted records alone may have been skipped. Their deletion advances the offset instead.
+        if !self.has_pending_deletions() || upto > self.segments[0].base {
+            self.synced_end = self.synced_end.max(upto.min(self.end));
+        }
         self.last_sync = now.mono;
         self.assert_order();
     }

@@ -271,8 +271,11 @@ impl Log {
             let snapshot = self.snapshot_write(self.end, self.producers.table().clone());
             (names::segment_path(&self.dir, self.end, names::LOG), snapshot)
         });
-        // If no record is left, the syncs of later records are all queued after the deletion.
-        let is_early = begin.is_none() && self.segments.range(..count).any(|it| it.stage != Stage::Finished);
+        let has_unfinished = self.segments.range(..count).any(|it| it.stage != Stage::Finished);
+        // A sync that includes the directory runs as a job, so the next one follows the deletion.
+        self.files_new |= has_unfinished;
+        // If no record is left, no job that is already queued syncs a later record.
+        let is_early = has_unfinished && begin.is_none();
         if is_early {
             self.begin_early_deletion(count);
         }
@@ -310,8 +313,6 @@ impl Log {
         let deletion = Arc::new(EarlyDeletion::new(bases.collect()));
         segments.for_each(|it| it.log.set_gone_early(&deletion));
         self.early_deletions.push(deletion);
-        // The next sync lists none of these files. With the directory, it is queued after the deletion.
-        self.files_new = true;
     }
 
     /// Whether a transaction is open at the base of the segment at index `at`, and the snapshot there is not

@@ -141,11 +141,28 @@ fn a_sync_that_was_queued_before_one_or_two_deletions_keeps_its_records() {
 /// A shard queues a plan with a directory after the log's other jobs, and syncs a single file at once.
 #[test]
 fn a_sync_that_is_planned_after_the_deletion_includes_the_directory() {
+    for retention_bytes in [retention_bytes(), 0] {
+        let disk = MemDisk::default();
+        let mut log = unsynced(&disk, &LogConfig { retention_bytes, ..config() });
+        assert!(log.roll(now(AT_MS)));
+        log.sync_plan().unwrap();
+        assert!(log.delete_old_segments(now(AT_MS)).by_size > 0);
+        assert!(log.sync_plan().unwrap().dir.is_some(), "{retention_bytes}");
+    }
+}
+
+#[test]
+fn a_sync_whose_records_were_all_deleted_leaves_the_recovery_point_to_the_deletion() {
     let disk = MemDisk::default();
-    let mut log = unsynced(&disk, &config());
-    log.sync_plan().unwrap();
-    delete(&mut log);
-    assert!(log.sync_plan().unwrap().dir.is_some());
+    let mut log = unsynced(&disk, &LogConfig { retention_bytes: 0, ..config() });
+    let plan = log.sync_plan().unwrap();
+    log.delete_old_segments(now(AT_MS));
+    perform::sync(&disk, &plan).unwrap();
+    perform::delete_unsynced(&disk, &plan).unwrap();
+    log.synced(plan.upto, now(AT_MS));
+    assert_eq!(log.recovery_point(), Offset::ZERO);
+    take_work(&mut log).iter().for_each(|work| run(&mut log, &disk, work));
+    assert_eq!(log.recovery_point(), Offset(END));
 }
 
 #[test]

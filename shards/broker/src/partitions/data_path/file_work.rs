@@ -91,7 +91,7 @@ pub fn on_synced(
             if is_missing {
                 maybe_check_files(cx, table, key, None);
             }
-            // The sync has not started, but counts as in flight until its retry completes.
+            // No fsync has failed. The sync counts as in flight until its retry completes.
             retry_later(table, cx.now, cx.node, key, Retry::Sync(plan));
             return false;
         }
