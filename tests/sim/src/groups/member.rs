@@ -90,6 +90,9 @@ pub struct Member {
     is_curious: bool,
     /// The next KIP-848 heartbeat sets all fields, because a response may have been lost.
     is_full: bool,
+    /// The next KIP-848 heartbeat reports the owned partitions, to acknowledge an assignment. The others omit
+    /// them, as the Java client's do, so a member is fenced if an abandoned heartbeat has raised its epoch.
+    must_acknowledge: bool,
     /// The subscription has changed since the member joined.
     has_wish: bool,
     /// The last request was an OffsetCommit or OffsetFetch, which does not extend the member's session.
@@ -132,6 +135,7 @@ impl Member {
             is_new: true,
             is_curious: false,
             is_full: true,
+            must_acknowledge: false,
             has_wish: false,
             is_heartbeat_due: false,
             session_renewed_at: 0,
@@ -410,6 +414,7 @@ impl Member {
     fn heartbeats(&mut self, cx: &mut Cx<'_>, expected: &ExpectedState) {
         let is_joining = self.epoch == 0;
         let is_full = std::mem::take(&mut self.is_full) || is_joining;
+        let reports_owned = std::mem::take(&mut self.must_acknowledge) || is_full;
         let owned = || {
             let topic = |topic: usize| TopicPartitions {
                 topic_id: expected.ids[topic],
@@ -425,7 +430,7 @@ impl Member {
             rebalance_timeout_ms: if is_full { REBALANCE_MS as i32 } else { -1 },
             subscribed_topic_names: is_full
                 .then(|| self.topics.iter().map(|topic| TOPICS[*topic].0.into()).collect()),
-            topic_partitions: Some(owned()),
+            topic_partitions: reports_owned.then(owned),
             ..Default::default()
         };
         self.send(cx, 1, &request, 0, What::Consumer);
@@ -645,6 +650,7 @@ impl Member {
         self.is_curious |= !self.gained.is_empty();
         expected.assignments += u64::from(!self.gained.is_empty());
         self.owned = parts;
+        self.must_acknowledge = true;
         self.note("is given");
         gives_up
     }
